@@ -47,6 +47,11 @@ static char **child_environment(void) {
     return kept;
 }
 
+// Only a path is shown. Another word may be a token, or a variable that is assigned a secret.
+static const char *name_of(char *const *words) {
+    return words[0][0] == '/' || words[0][0] == '.' ? words[0] : "the program";
+}
+
 // Returns 0 or an errno.
 static int spawn(char *const *words, int output, pid_t *out) {
     posix_spawn_file_actions_t actions;
@@ -110,9 +115,9 @@ static enum status run(char *const *words, struct buf *out, struct err *err) {
     const int error = spawn(words, ends[1], &pid);
     running = pid;
     (void)close(ends[1]);
-    const enum status st =
-        error != 0 ? err_set(err, STATUS_IO, "cannot run %.100s: %s", words[0], strerror(error))
-                   : collect(pid, out, ends[0], err);
+    const enum status st = error != 0 ? err_set(err, STATUS_IO, "cannot run %.100s: %s",
+                                                name_of(words), strerror(error))
+                                      : collect(pid, out, ends[0], err);
     running = 0;
     (void)close(ends[0]);
     return st;

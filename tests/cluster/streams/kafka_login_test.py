@@ -106,6 +106,8 @@ class KafkaLoginTest(TopicCase):
         for cause, settings in (("needs token_process", OAUTH), ("token_process needs", "token_process=true"),
                                 ("OAUTHBEARER with token_process", OAUTH.replace("OAUTHBEARER", "AWS_MSK_IAM")),
                                 ("token_process: it exited with 1", f"{OAUTH}token_process=false"),
+                                ("cannot run the program", f"{OAUTH}token_process=SECRET=hidden/1 get-token"),
+                                ("cannot run /absent", f"{OAUTH}token_process=/absent hidden"),
                                 ("must print a token", f"{OAUTH}token_process=echo hidden words"),
                                 ("must print a token", OAUTH + """token_process=echo '{"error":"hidden"}'"""),
                                 ("extensions must", OAUTH + """token_process=echo '{"access_token":"hidden","extensions":{"a":1}}'"""),
