@@ -110,9 +110,13 @@ static bool has_scram_bug(const struct kafka *self) {
            rd_kafka_version() < SCRAM_FIXED_VERSION;
 }
 
+// The wait does not count as the brokers' time. A purge would end the producer with its new token.
 static void on_token_due(rd_kafka_t *handle, const char *settings, void *ctx) {
+    struct kafka *self = ctx;
+    const uint64_t began_ns = progress_now_ns();
     (void)settings;
-    kafka_token_refresh(handle, ((const struct kafka *)ctx)->token_process);
+    kafka_token_refresh(handle, self->token_process);
+    self->batched.busy_ns += progress_now_ns() - began_ns;
 }
 
 static void on_error(rd_kafka_t *handle, int error, const char *text, void *ctx) {

@@ -83,6 +83,12 @@ class KafkaLoginTest(TopicCase):
         wait(lambda: self.kafka.read() and b"a" in self.kafka.compacted, 60, "the row")
         self.assertEqual(self.logins[0], [b"auth=Bearer a.b.c"])
 
+    def test_a_slow_token_does_not_count_against_the_timeout(self):
+        self.commit(put(b"a"))
+        self.send(f"{OAUTH}message.timeout.ms=2000\ntoken_process=sh -c 'sleep 2.5; echo a.b.c'",
+                  "feed", "send", self.name, "search", "--after", "now", "--scan")
+        wait(lambda: self.kafka.read() and b"a" in self.kafka.compacted, 60, "the row")
+
     def test_a_token_is_renewed(self):
         def issue(token):
             self.token.with_name("next").write_text(json.dumps({"access_token": token, "expires_in": 1, "extensions": {"pool": "p1"}}))
