@@ -41,6 +41,7 @@ cluster_suite(
             "KeepTest.test_a_running_follower_starts_chains_and_prunes_only_its_keyspace",
             "KeepTest.test_an_unreadable_segment_does_not_stop_the_pruning",
             "KeepTest.test_incremental_backups_do_not_stop_the_pruning",
+            "KeepTest.test_the_alert_for_damage_ends_after_a_swap",
             "QuarterTest",
         ],
         "backup_test": ["BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split"],

@@ -78,20 +78,39 @@ class KeepTest(KeepCase):
         self.assertEqual(len(list(self.saved.glob("cluster.*/CLUSTER"))), 1)
         self.cli("backup", "verify", self.saved)
 
-    def test_damage_in_the_log_raises_the_alert_until_a_new_chain_exists(self):
-        def is_overdue():
-            return any("due" in it for it in self.ask("backup", "status", "a")["backups"])
-        self.create("a")
-        follower = Follower(self, "a", "--check-interval", "1s", "--rate", "1000").saves("a")
-        put(self.node, "a", b"large", bytes(4000))  # slows the next backup down
+    def damage_log(self, name, size):
+        """Returns the follower once it has begun the next backup, which takes a second per 1,000 bytes, and the time of the damage."""
+        follower = Follower(self, name, "--check-interval", "1s", "--rate", "1000").saves(name)
+        put(self.node, name, b"large", bytes(size))
         for value in "123":
-            follower.saves("a", self.write("a", value))
+            follower.saves(name, self.write(name, value))
         segment = min(self.saved.glob("log-*/*.log"))
         segment.write_bytes(segment.read_bytes()[:-1])
         follower.says("starting a new chain: the log is unreadable")
-        wait(is_overdue, 60, "the alert")
-        follower.saves("a", self.write("a", "later")).stop()
-        self.assertEqual((is_overdue(), len(self.backups()), self.restore("a", "latest")[0]), (False, 2, "later"))
+        return follower, int(segment.name[:16], 16)
+
+    def statuses(self):
+        return [(it["kind"], int(it.get("saved_until", 0))) for it in self.ask("backup", "status")["backups"]]
+
+    def test_damage_in_the_log_counts_as_lag_until_a_new_chain_exists(self):
+        self.create("a")
+        follower, damaged = self.damage_log("a", 4000)
+        wait(lambda: self.statuses() == [("continuous", damaged)], 60, "the lag")
+        later = self.write("a", "later")
+        follower.saves("a", later).stop()
+        self.assertGreaterEqual(self.statuses()[0][1], later)
+        self.assertEqual((len(self.backups()), self.restore("a", "latest")[0]), (2, "later"))
+
+    # Regression: the new keyspace inherited the alert as an overdue schedule, which no follower ends.
+    def test_the_alert_for_damage_ends_after_a_swap(self):
+        self.create("a", "v2")
+        follower, damaged = self.damage_log("a", 1000000)
+        wait(lambda: self.statuses()[0][1] == damaged, 60, "the alert")
+        follower.process.kill()
+        self.rename("v2", "a", "--replace")
+        written = self.write("a", "new")
+        Follower(self, "a").saves("a", written).stop()
+        self.assertEqual([(kind, saved >= written) for kind, saved in self.statuses()], [("continuous", True)])
 
     def test_a_damaged_manual_backup_stays(self):
         self.create("a")

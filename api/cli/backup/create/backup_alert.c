@@ -32,11 +32,6 @@ void backup_alert_follow(const struct session *session, uint64_t pin, uint64_t s
     if (saved != 0) { (void)!record(session, status_of(pin, saved), 0, &(struct err){0}); }
 }
 
-// A new backup has been due since the damage.
-void backup_alert_damage(const struct session *session, uint64_t pin, uint64_t saved) {
-    (void)!record(session, status_of(pin, saved), 1, &(struct err){0});
-}
-
 // --- After a swap
 
 static enum status release_if_own(const struct session *session, struct backup_store *store,

@@ -75,8 +75,6 @@ NODISCARD enum status backup_check_log_end(const struct backup_log *log,
 // Reports the progress of a continuous backup. A failure is ignored: the next segment reports
 // again, and below cluster version 12 the pin alone shows the lag.
 void backup_alert_follow(const struct session *session, uint64_t pin, uint64_t saved);
-// Raises the alert at once, until the next such report: nothing after `saved` can be restored.
-void backup_alert_damage(const struct session *session, uint64_t pin, uint64_t saved);
 // Ends the alerts that the session's keyspace has inherited from logs in this store. A failure is
 // ignored likewise. *foreign starts as 0, and remembers the alerts of other stores between calls.
 void backup_alert_take_over(const struct session *session, struct backup_store *store,

@@ -128,7 +128,7 @@ static enum status check_base(struct backup_follower *self,
         struct err damage = self->scrub.damage;
         err_wrap(&damage, "keyspace %s: starting a new chain", name);
         retry_fail(&self->retry, &damage);
-        backup_alert_damage(&self->session, self->log.pin, self->scrub.damaged.from);
+        backup_alert_follow(&self->session, self->log.pin, self->scrub.damaged.from);
     } else if (*base == NULL && self->log.end > self->dead_end) {
         cli_warn(self->follow.cli,
                  "warning: the base backup of keyspace %s, or a part of its log, is missing or "
