@@ -65,6 +65,7 @@ cluster_suite(
             "LockTest.test_a_higher_fencing_token_outlasts_a_late_renewal",
             "LockTest.test_a_second_follower_is_refused_until_the_first_has_crashed",
             "ProcessTest.test_credentials_are_renewed_before_they_expire_and_outlast_a_failure",
+            "ScrubTest",
             "TransferTest.test_the_log_is_read_in_parallel",
             "TransferTest.test_transfers_stay_within_the_buffer",
         ],

@@ -502,6 +502,43 @@ class KeepTest(MockCase):
         self.check_restore("--until latest")
 
 
+class ScrubTest(MockCase):
+    def refuse_reads(self, matches, *refusal):
+        """Returns a list of the refused segments, which grows."""
+        def is_refused(request):
+            if request.method == "GET" and request.key.endswith(".log") and matches(request.key, refused):
+                refused.append(request.key)
+                return True
+            return False
+        refused = []
+        self.refuse(is_refused, *refusal)
+        return refused
+
+    # Regression: every read error counted as damage, so each check took a full backup.
+    def test_a_refused_read_is_not_damage(self):
+        self.follow("--check-interval 1s")
+        for matches, count in (lambda key, refused: not refused, 1), (lambda key, refused: True, 6):
+            refused = self.refuse_reads(matches, 403, "AccessDenied")
+            wait(lambda: len(refused) >= count, 60, "refused reads")
+            self.await_segments(3)
+            self.assertEqual(len(self.bucket.keys("MANIFEST")), 1, self.errors())
+        self.assertRegex(self.errors(), "cannot read back the log.*AccessDenied")
+
+    def test_the_reads_are_proportional_to_the_writes(self):
+        reads = []
+        self.bucket.before = lambda request: request.method == "GET" and request.key.endswith(".log") and reads.append(request.key)
+        self.follow("--check-interval 1s")
+        self.await_segments(15)
+        self.assertLessEqual(len(reads), 3 * len(self.bucket.keys(".log")))
+        self.assertGreater(reads.count(min(reads)), 2)
+
+    def test_a_segment_that_alone_stays_unreadable_is_damage(self):
+        self.follow("--check-interval 1s")
+        first = min(self.bucket.keys(".log"))
+        self.refuse_reads(lambda key, refused: key == first, 403, "InvalidObjectState")
+        wait(lambda: len(self.bucket.keys("MANIFEST")) == 2, 60, "a new backup")
+
+
 class TransferTest(MockCase):
     def check_parallel(self, method, suffix, count, run):
         gate = self.bucket.before = Gate(lambda request: request.method == method and request.key.endswith(suffix), count)

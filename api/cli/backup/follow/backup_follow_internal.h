@@ -102,14 +102,15 @@ NODISCARD enum status backup_follow_run(struct backup_follow *self, bool (*goes_
 struct backup_scrub {
     atomic_bool is_cancelled;
     struct backup_segment damaged;  // read-only: the last that was found; all zero = none
-    struct err damage;              // read-only: what is wrong with it
+    struct err err;                 // read-only: why the last run failed
     // Private.
     uint64_t read_until;
     uint64_t reread_until;
     uint64_t rotation_end;  // stays fixed, or a rotation would chase the growing log forever
 };
-// Reads the log after a backup's timestamp. Returns false after damage, or if the store fails.
-bool backup_scrub_run(struct backup_scrub *self, const struct backup_log *log, uint64_t base);
+// Reads the log after a backup's timestamp. It must have no gap. CORRUPT: it is damaged.
+NODISCARD enum status backup_scrub_run(struct backup_scrub *self, const struct backup_log *log,
+                                       uint64_t base);
 
 // --- Keeps one keyspace, known by its id, backed up: a base backup, then its log.
 // Invariants: the log continues only a backup whose files were all there within the check interval.

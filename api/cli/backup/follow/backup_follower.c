@@ -125,7 +125,7 @@ static enum status check_base(struct backup_follower *self,
                               const struct backup_manifest **base, uint64_t *out_epoch) {
     const char *name = self->follow.keyspace;
     if (*base == NULL && self->follow.base < self->scrub.damaged.to) {
-        struct err damage = self->scrub.damage;
+        struct err damage = self->scrub.err;
         err_wrap(&damage, "keyspace %s: starting a new chain", name);
         retry_fail(&self->retry, &damage);
         backup_alert_follow(&self->session, self->log.pin, self->scrub.damaged.from);
@@ -242,9 +242,15 @@ static void *check(void *ctx) {
     const struct backup_manifest subject = subject_in(self, inventory.store);
     if (st == STATUS_OK) { st = backup_log_open(&log, &subject, &err); }
     const struct backup_manifest *base = st == STATUS_OK ? find_base(self, &inventory, &log) : NULL;
-    self->is_sound = base != NULL && log.pin != 0 &&
-                     probe_chain(&inventory, base, &err) == STATUS_OK &&
-                     backup_scrub_run(&self->scrub, &log, base->timestamp);
+    self->is_sound =
+        base != NULL && log.pin != 0 && probe_chain(&inventory, base, &err) == STATUS_OK;
+    st = self->is_sound ? backup_scrub_run(&self->scrub, &log, base->timestamp) : STATUS_OK;
+    if (st == STATUS_CORRUPT) {
+        self->is_sound = false;
+    } else if (st != STATUS_OK) {
+        cli_warn_always(self->follow.cli, "warning: cannot read back the log of keyspace %s: %s",
+                        self->follow.keyspace, self->scrub.err.message);
+    }
     backup_log_deinit(&log);
     backup_inventory_deinit(&inventory);
     runner_monitor_thread(false);

@@ -4,36 +4,46 @@
 #include "api/cli/backup/format/backup_format.h"
 #include "dataplane/base/minmax.h"
 
-// At the default check interval, a rotation takes at most a day.
-enum { RUNS_PER_ROTATION = 24, REREADS_MIN = 64 };
+// The cost follows the writes, not the length of the log. A rotation takes half the chain's age.
+enum { REREADS_PER_NEW_SEGMENT = 2 };
 
-// Reads up to `count` segments, and moves *position past those that are sound.
-static bool read_segments(struct backup_scrub *self, const struct backup_log *log,
-                          uint64_t *position, uint64_t until, uint64_t count) {
-    const struct backup_segment *it = NULL;
-    for (; count > 0 && *position < until && !self->is_cancelled; count--) {
-        struct err err = {0};
-        it = backup_log_next(log, it, *position);
-        if (it == NULL) { return false; }
-        const enum status st = backup_segment_read(log, it, NULL, NULL, &err);
-        if (st == STATUS_UNAVAILABLE || log->store->refused) { return false; }
-        if (st != STATUS_OK) {
-            self->damaged = *it;
-            self->damage = err;
-            return false;
-        }
-        *position = it->to;
-    }
-    return true;
+// A segment that cannot be read is CORRUPT only if it fails again while the newest one is readable.
+// Otherwise the store is at fault, and a new chain would not help.
+static enum status read_segment(const struct backup_log *log, const struct backup_segment *segment,
+                                struct err *err) {
+    enum status st = backup_segment_read(log, segment, NULL, NULL, err);
+    if (st == STATUS_OK || st == STATUS_CORRUPT) { return st; }
+    const struct backup_segment *newest = &log->segments[log->count - 1];
+    if (backup_segment_read(log, newest, NULL, NULL, &(struct err){0}) != STATUS_OK) { return st; }
+    st = backup_segment_read(log, segment, NULL, NULL, err);
+    return st == STATUS_OK || st == STATUS_UNAVAILABLE || log->store->refused ? st : STATUS_CORRUPT;
 }
 
-bool backup_scrub_run(struct backup_scrub *self, const struct backup_log *log, uint64_t base) {
+// Moves *position past the segments that are sound, and subtracts them from *budget.
+static enum status read_segments(struct backup_scrub *self, const struct backup_log *log,
+                                 uint64_t *position, uint64_t until, uint64_t *budget) {
+    const struct backup_segment *it = NULL;
+    for (; *budget > 0 && *position < until && !self->is_cancelled; (*budget)--) {
+        it = backup_log_next(log, it, *position);
+        if (it == NULL) { break; }
+        const enum status st = read_segment(log, it, &self->err);
+        if (st == STATUS_CORRUPT) { self->damaged = *it; }
+        if (st != STATUS_OK) { return st; }
+        *position = it->to;
+    }
+    return STATUS_OK;
+}
+
+enum status backup_scrub_run(struct backup_scrub *self, const struct backup_log *log,
+                             uint64_t base) {
     self->read_until = max_u64(self->read_until, base);
     if (self->reread_until < base || self->reread_until >= self->rotation_end) {
         self->reread_until = base;
         self->rotation_end = self->read_until;
     }
-    return read_segments(self, log, &self->read_until, log->end, UINT64_MAX) &&
-           read_segments(self, log, &self->reread_until, self->rotation_end,
-                         max_u64(REREADS_MIN, log->count / RUNS_PER_ROTATION));
+    uint64_t unread = log->count;
+    const enum status st = read_segments(self, log, &self->read_until, log->end, &unread);
+    if (st != STATUS_OK) { return st; }
+    uint64_t rereads = (log->count - unread) * REREADS_PER_NEW_SEGMENT;
+    return read_segments(self, log, &self->reread_until, self->rotation_end, &rereads);
 }
