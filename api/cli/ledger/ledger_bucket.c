@@ -157,17 +157,18 @@ static enum status save(struct bucket *self, const char *name, json_t *value, st
 // --- Taking turns
 
 // Of two writers that each leave a mark and then list the marks, at least one sees the other.
-// A mark never expires, because its writer may only be frozen.
+// A mark never expires, because its writer may only be frozen. A writer that needs none still
+// respects it: the service may have gained conditions, which the marked writer does not send.
 static enum status exclude_others(struct bucket *self, struct err *err) {
     const struct backup_path mark = {WRITERS_FOLDER, self->id};
     json_t *names = json_object();
-    self->has_mark = true;
-    enum status st = backup_store_put(self->s3, mark, SLICE_LITERAL("\n"), err);
+    enum status st =
+        self->has_mark ? backup_store_put(self->s3, mark, SLICE_LITERAL("\n"), err) : STATUS_OK;
     if (st == STATUS_OK) { st = self->s3->list(self->s3, WRITERS_FOLDER, names, err); }
     (void)json_object_del(names, self->id);
     if (st == STATUS_OK && json_object_size(names) > 0) {
         st = err_set(err, STATUS_FAILED_PRECONDITION,
-                     "the S3 service lacks conditional uploads, so no writer can take over: stop "
+                     "without conditional uploads to S3, no writer can take over: stop "
                      "the other one or, if it is dead, delete the object " WRITERS_FOLDER "/%.40s",
                      json_object_iter_key(json_object_iter(names)));
     }
@@ -212,7 +213,8 @@ static enum status probe(struct bucket *self, struct err *err) {
     if (st == STATUS_OK) { st = try_condition(self, "", &is_ignored, err); }
     if (st == STATUS_OK) { st = try_condition(self, WRONG_ETAG, &is_ignored, err); }
     if (st == STATUS_NOT_SUPPORTED) { self->conditions = CONDITIONS_NONE; }
-    if (st == STATUS_NOT_SUPPORTED || (st == STATUS_OK && is_ignored)) {
+    if (st == STATUS_OK || st == STATUS_NOT_SUPPORTED) {
+        self->has_mark |= is_ignored || st == STATUS_NOT_SUPPORTED;
         st = exclude_others(self, err);
     }
     self->has_probed = st == STATUS_OK;

@@ -114,6 +114,18 @@ class BucketTest(MockCase):
             self.ledger(*self.follow)
             self.audit()
 
+    # Regression: the second writer took over, although nothing stops the first one's uploads.
+    def test_a_service_that_gains_conditions_allows_no_takeover_from_a_writer_without_them(self):
+        self.bucket.rejects_conditions = True
+        self.add_rows(3)
+        follower = self.running()
+        self.bucket.rejects_conditions = False
+        self.refused("no writer can take over", *self.follow)
+        follower.terminate()
+        follower.communicate(timeout=90)
+        self.ledger(*self.follow)
+        self.audit()
+
     def test_a_service_that_matches_unquoted_etags_allows_a_takeover(self):
         self.bucket.matches_unquoted = True
         self.add_rows(3)
