@@ -10,12 +10,14 @@
 
 #include <string.h>
 
-#define MS          INT64_C(1000000)
-#define SILENT_NS   (5 * OPERATIONS_SECOND)
-#define SUSPECT_NS  (30 * OPERATIONS_SECOND)
-#define FAR_NS      UINT64_C(10000000)
-#define ASLEEP_NS   (3 * OPERATIONS_SECOND)
-#define STARTING_NS (10 * OPERATIONS_SECOND)
+#define MS         INT64_C(1000000)
+#define SILENT_NS  (5 * OPERATIONS_SECOND)
+#define SUSPECT_NS (30 * OPERATIONS_SECOND)
+#define FAR_NS     UINT64_C(10000000)
+// Load delays replies too, but only distance delays all of them.
+#define FAR_AFTER_NS (10 * OPERATIONS_SECOND)
+#define ASLEEP_NS    (3 * OPERATIONS_SECOND)
+#define STARTING_NS  (10 * OPERATIONS_SECOND)
 
 struct operations *operations_create(struct node_id self, const struct catalog *catalog,
                                      uint64_t now_ns) {
@@ -68,8 +70,8 @@ static struct operations_node *keep_node(struct operations *self, struct node_id
     const uint32_t at = operations__node_position(self, id);
     if (at < self->node_count) { return &self->nodes[at]; }
     if (at == CATALOG_NODES_MAX || catalog_node(self->catalog, id) == NULL) { return NULL; }
-    self->nodes[self->node_count++] =
-        (struct operations_node){.id = id, .heard_ns = now, .broken_ns = now, .unfit_ns = now};
+    self->nodes[self->node_count++] = (struct operations_node){
+        .id = id, .heard_ns = now, .broken_ns = now, .unfit_ns = now, .near_ns = now};
     return &self->nodes[at];
 }
 
@@ -314,8 +316,11 @@ void operations_look(struct operations *self, const struct operations_replicas *
         if (!operations__is_alive(self, node->id)) { known->broken_ns = self->now_ns; }
         if (!operations__may_lead(self, node)) { known->unfit_ns = self->now_ns; }
         find_bypass(self, replicas, node, known->bypasses);
-        known->is_far = replicas->round_trip_ns != NULL &&
-                        replicas->round_trip_ns(replicas->ctx, node->id) >= FAR_NS;
+        if (replicas->round_trip_ns == NULL ||
+            replicas->round_trip_ns(replicas->ctx, node->id) < FAR_NS) {
+            known->near_ns = self->now_ns;
+        }
+        known->is_far = self->now_ns - known->near_ns >= FAR_AFTER_NS;
     }
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);

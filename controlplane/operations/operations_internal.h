@@ -26,6 +26,7 @@ struct operations_node {
     int64_t reported_ns;  // of its latest heartbeat
     int64_t broken_ns;    // when it was last seen silent, or restarted
     int64_t unfit_ns;     // when it was last seen unfit to lead, or restarted
+    int64_t near_ns;      // when its round trip was last short
     uint32_t step_count;
     struct operations_step steps[OPERATIONS_STEPS_MAX];
     struct operations_load load;

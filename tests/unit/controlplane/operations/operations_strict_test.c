@@ -55,6 +55,20 @@ static void test_leaders_spread_over_regions_that_are_near(void **state) {
     assert_in_range(led_near_first(), 1, SHARDS / 2);
 }
 
+// Regression: a busy moment looked like distance, so the leaders gathered and then spread again.
+static void test_leaders_stay_during_a_short_delay(void **state) {
+    (void)state;
+    start(SHARD_STRICT_TAG, 2);
+    world->handovers = 0;
+    for (uint32_t i = 0; i < 10; i++) {
+        world->region_trip_ms = FAR_MS;
+        world_run(world, 5);
+        world->region_trip_ms = 2;
+        world_run(world, 1);
+    }
+    assert_int_equal(world->handovers, 0);
+}
+
 static void test_leaders_of_an_ordinary_keyspace_spread(void **state) {
     (void)state;
     start(0, FAR_MS);
@@ -65,6 +79,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_leaders_follow_the_first_shard_and_stay, teardown),
         cmocka_unit_test_teardown(test_leaders_spread_over_regions_that_are_near, teardown),
+        cmocka_unit_test_teardown(test_leaders_stay_during_a_short_delay, teardown),
         cmocka_unit_test_teardown(test_leaders_of_an_ordinary_keyspace_spread, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
