@@ -7,6 +7,7 @@
 #include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/read_options.h"
+#include "dataplane/base/assert.h"
 
 #include <string.h>
 
@@ -211,6 +212,7 @@ static enum status choose(struct cli *cli, const struct backup_inventory *invent
     if (args_has(&cli->args, "until") && (st == STATUS_OK || *out == NULL)) {
         st = backup_until_choose(&until, out, err);
     }
+    ASSERT_IF(st == STATUS_OK, *out != NULL);
     if (st == STATUS_OK && !args_has(&cli->args, "backup") &&
         means_all_homes(&cli->args, inventory, *out)) {
         *out = backup_home_best(inventory, *out, args_has(&cli->args, "until") ? wanted->at : 0);
