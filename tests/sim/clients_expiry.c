@@ -331,7 +331,7 @@ static void told_commit(struct sim_expiry_client *self, const struct router_resu
 
 // A read of one shard ends in the very turn in which its gateway, as that shard's leader, answers
 // it. The lease that backs the answer has to hold then, however long a worker took. In a
-// strict keyspace, the answer may still wait for its publication.
+// strict keyspace, the answer may still wait for its floor or its publication.
 static void check_lease(struct sim_expiry_client *self, const struct command_certificate *proof) {
     struct sim_world *world = world_of(self);
     const struct sim_node *node = self->actor.call.node;

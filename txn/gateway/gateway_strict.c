@@ -215,6 +215,7 @@ static void on_answer(struct router_call *copy, const struct router_result *resu
     } else if (self->floor.v != 0) {
         check_floor(self, result);
     } else if (keep_answer(self, result)) {
+        MARK("gateway.strict.read_waits");
         note_wait(self);
     } else {
         fail_to_keep(self);
