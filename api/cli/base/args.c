@@ -304,6 +304,10 @@ uint64_t args_number(const struct args *self, const char *name) {
     return number;
 }
 
+const char *args_number_text(const struct args *self, const char *name) {
+    return last_value(self, name, ARGS_NUMBER);
+}
+
 const char *args_text(const struct args *self, const char *name) {
     return last_value(self, name, ARGS_TEXT);
 }

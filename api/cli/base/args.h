@@ -83,6 +83,8 @@ bool args_has(const struct args *self, const char *name);
 bool args_flag(const struct args *self, const char *name);
 // NUMBER: as given last, or the fallback; 0 when there is neither.
 uint64_t args_number(const struct args *self, const char *name);
+// NUMBER: the text of that value; NULL when there is none.
+const char *args_number_text(const struct args *self, const char *name);
 // TEXT, CHOICE: as given last, or the fallback; NULL when there is neither.
 const char *args_text(const struct args *self, const char *name);
 // As args_text, for an option whose name the command's own table may hide.

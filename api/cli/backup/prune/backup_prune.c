@@ -459,12 +459,8 @@ static enum status prune(struct pruning *self) {
 
 // Hours before the "m", or seconds after it, show that it means minutes.
 enum cli_exit backup_prune_check_age(struct cli *cli, const char *option) {
-    const char *text = "";
-    for (size_t i = 0; i < cli->args.value_count; i++) {
-        const struct args_value *it = &cli->args.values[i];
-        if (strcmp(it->option->name, option) == 0) { text = it->text; }
-    }
-    const char *unit = strpbrk(text, "hm");
+    const char *text = args_number_text(&cli->args, option);
+    const char *unit = text != NULL ? strpbrk(text, "hm") : NULL;
     if (unit == NULL || *unit == 'h' || strchr(unit, 's') != NULL) { return CLI_OK; }
     return cli_usage(cli,
                      "--%s %.40s: \"m\" could mean months or minutes; use days, hours or seconds, "
