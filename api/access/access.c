@@ -71,6 +71,7 @@ static enum proto_access weigh(struct access_pass *pass, struct slice request) {
         protobuf_c_message_unpack(proto_method_types(method)->input, rpc_call_allocator(pass->call),
                                   request.size, request.data);
     if (message != NULL && proto_request_only_reads(message)) { return PROTO_ACCESS_OPERATOR; }
+    if (message != NULL && proto_request_only_reports(message)) { return method->access; }
     pass->target = mem_alloc(AUDIT_TARGET_SIZE);
     if (message != NULL) { audit_target(message, pass->target); }
     pass->is_declarative = message != NULL && proto_request_is_declarative(message);

@@ -1,12 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
-// ShardRetain: one order to the leader of the shard that holds a key.
+// ShardRetain and FollowerSet: one order to the leader of a shard. A claim then goes to all shards.
 #include "api/admin/admin_keyspace.h"
 #include "dataplane/base/assert.h"
 #include "txn/command/command_retain.h"
 
+#include <string.h>
+
+static ProtobufCBinaryData copy_bytes(struct admin_call *call, struct slice bytes) {
+    uint8_t *copy = admin__alloc(call, bytes.size + 1);
+    if (bytes.size > 0) { memcpy(copy, bytes.data, bytes.size); }
+    copy[bytes.size] = '\0';
+    return (ProtobufCBinaryData){bytes.size, copy};
+}
+
+static Lightcone__V1__Pin *pin_of(struct admin_call *call, const struct command_follower *record) {
+    Lightcone__V1__Pin *pin = ADMIN_NEW(call, pin);
+    pin->id = record->id;
+    pin->at = record->at.v;
+    pin->until = record->until.v;
+    pin->effects = record->effects;
+    pin->owner = (char *)copy_bytes(call, record->owner).data;
+    pin->follower = ADMIN_NEW(call, follower);
+    pin->follower->start = copy_bytes(call, record->start);
+    pin->follower->end = copy_bytes(call, record->end);
+    pin->follower->fence = record->fence;
+    pin->follower->state = copy_bytes(call, record->state);
+    return pin;
+}
+
 static void add_pins(struct admin_call *call, const struct command_held *held,
                      Lightcone__V1__ShardRetainResponse *out) {
-    out->pins = admin__alloc(call, held->pin_count * sizeof(Lightcone__V1__Pin *));
+    const size_t count = held->pin_count + held->followers.count;
+    out->pins = admin__alloc(call, count * sizeof(Lightcone__V1__Pin *));
+    for (uint32_t i = 0; i < held->followers.count; i++) {
+        out->pins[out->n_pins++] = pin_of(call, &held->followers.items[i].follower);
+    }
     for (uint32_t i = 0; i < held->pin_count; i++) {
         Lightcone__V1__Pin *pin = ADMIN_NEW(call, pin);
         pin->id = held->pins[i].id;
@@ -30,31 +58,34 @@ static void add_backups(struct admin_call *call, const struct command_held *held
     }
 }
 
-static void add_fences(struct admin_call *call, const struct command_fence *fence,
-                       Lightcone__V1__ShardRetainResponse *out) {
+static Lightcone__V1__FenceInterval **list_fences(struct admin_call *call,
+                                                  const struct command_fence *fence,
+                                                  size_t *out_count) {
     const struct command_gap open = {.after = command_fence_read_limit(fence)};
-    out->n_fences = fence->gap_count + fence->raised;
-    out->fences = admin__alloc(call, out->n_fences * sizeof(Lightcone__V1__FenceInterval *));
-    for (size_t i = 0; i < out->n_fences; i++) {
+    *out_count = fence->gap_count + fence->raised;
+    Lightcone__V1__FenceInterval **list =
+        admin__alloc(call, *out_count * sizeof(Lightcone__V1__FenceInterval *));
+    for (size_t i = 0; i < *out_count; i++) {
         const struct command_gap gap = i < fence->gap_count ? fence->gaps[i] : open;
-        out->fences[i] = ADMIN_NEW(call, fence_interval);
-        out->fences[i]->after = gap.after.v;
-        out->fences[i]->before = gap.before.v;
+        list[i] = ADMIN_NEW(call, fence_interval);
+        list[i]->after = gap.after.v;
+        list[i]->before = gap.before.v;
     }
+    return list;
 }
 
 // A deleted keyspace may be restored, so its pins can still be released.
-static const struct catalog_keyspace *keyspace_of(struct admin_call *call) {
-    const Lightcone__V1__ShardRetainRequest *request = (const void *)call->request;
+static const struct catalog_keyspace *keyspace_of(struct admin_call *call, uint32_t id) {
     const struct catalog_keyspace *keyspace =
-        catalog_keyspace_by_id(node_core_catalog(admin__core(call)), request->keyspace_id);
+        catalog_keyspace_by_id(node_core_catalog(admin__core(call)), id);
     if (keyspace == NULL) { admin__not_found(call, "keyspace_id", "keyspace", ""); }
     return keyspace;
 }
 
 static void reply(struct admin_call *call, const struct command_space *space,
                   struct hlc_ts timestamp) {
-    const struct catalog_keyspace *keyspace = keyspace_of(call);
+    const Lightcone__V1__ShardRetainRequest *request = (const void *)call->request;
+    const struct catalog_keyspace *keyspace = keyspace_of(call, request->keyspace_id);
     if (keyspace == NULL) { return; }
     Lightcone__V1__ShardRetainResponse response = LIGHTCONE__V1__SHARD_RETAIN_RESPONSE__INIT;
     if (space->end.size > SHARD_KEYSPACE_PREFIX_SIZE) {
@@ -64,7 +95,7 @@ static void reply(struct admin_call *call, const struct command_space *space,
     response.gc = space->held.gc.v;
     add_pins(call, &space->held, &response);
     add_backups(call, &space->held, &response);
-    add_fences(call, &space->held.fence, &response);
+    response.fences = list_fences(call, &space->held.fence, &response.n_fences);
     response.timestamp = timestamp.v;
     response.versions_size = space->versions_size;
     response.effects_size = space->effects_size;
@@ -112,6 +143,12 @@ static enum status take_backup(struct admin_call *call, struct command_retain *o
     return STATUS_OK;
 }
 
+static enum status check_ttl(uint64_t ttl_ms, struct err *err) {
+    return ttl_ms != 0 && ttl_ms <= COMMAND_PIN_TTL_US_MAX / 1000
+               ? STATUS_OK
+               : err_set(err, STATUS_INVALID_ARGUMENT, "ttl_ms: must be between 1 ms and 7 days");
+}
+
 static enum status take_order(const Lightcone__V1__ShardRetainRequest *request,
                               struct command_retain *out, struct err *err) {
     *out = (struct command_retain){
@@ -121,13 +158,24 @@ static enum status take_order(const Lightcone__V1__ShardRetainRequest *request,
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "pin: requires an id and cannot be combined with release");
     }
-    if (request->ttl_ms == 0 || request->ttl_ms > COMMAND_PIN_TTL_US_MAX / 1000) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "ttl_ms: must be between 1 ms and 7 days");
+    if (request->pin->follower != NULL) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "pin.follower: use FollowerSet");
     }
+    if (check_ttl(request->ttl_ms, err) != STATUS_OK) { return err->status; }
     *out = (struct command_retain){
         COMMAND_RETAIN_PIN, {request->pin->at}, request->pin->id, .ttl_us = request->ttl_ms * 1000};
     out->effects = request->pin->effects;
     return admin__take_text("owner", request->pin->owner, out->owner, sizeof(out->owner), err);
+}
+
+static void send_order(struct admin_call *call, const struct command_retain *order,
+                       struct slice key,
+                       void (*done)(struct router_call *, const struct router_result *)) {
+    struct codec_writer w;
+    codec_writer_init(&w, &call->payload);
+    command_retain_encode(&w, order);
+    ASSERT(w.status == STATUS_OK);
+    admin__read(call, COMMAND_RETAIN, key, done);
 }
 
 void admin__shard_retain(struct admin_call *call) {
@@ -135,14 +183,15 @@ void admin__shard_retain(struct admin_call *call) {
     struct command_retain order = {0};
     struct slice key;
     struct err err;
-    if (keyspace_of(call) == NULL ||
+    const struct catalog_keyspace *keyspace = keyspace_of(call, request->keyspace_id);
+    if (keyspace == NULL ||
         !admin__full_key(call, request->keyspace_id, request->key, "key", &key)) {
         return;
     }
     const enum status st = request->backup != NULL ? take_backup(call, &order, &err)
                                                    : take_order(request, &order, &err);
     if (admin__failed(call, st, &err)) { return; }
-    if (request->pin != NULL && admin__refuse_initializing(call, keyspace_of(call))) { return; }
+    if (request->pin != NULL && admin__refuse_initializing(call, keyspace)) { return; }
     if (order.effects && catalog_cluster_version(node_core_catalog(admin__core(call))) <
                              CLUSTER_VERSION_BACKUP_RECORDS) {
         admin__fail(
@@ -154,9 +203,116 @@ void admin__shard_retain(struct admin_call *call) {
         CLUSTER_VERSION_PIN_RENEWAL) {
         order.until_min.v = request->until_min;
     }
-    struct codec_writer w;
-    codec_writer_init(&w, &call->payload);
-    command_retain_encode(&w, &order);
-    ASSERT(w.status == STATUS_OK);
-    admin__read(call, COMMAND_RETAIN, key, on_answer);
+    send_order(call, &order, key, on_answer);
+}
+
+// --- FollowerSet
+
+static void on_held(struct admin_call *call, const struct fence_result *result) {
+    Lightcone__V1__FollowerSetResponse *response = call->progress;
+    if (admin__failed(call, result->err.status, &result->err)) { return; }
+    response->timestamp = result->latest.v;
+    admin__reply(call, &response->base);
+}
+
+static void hold_history(struct admin_call *call, const struct command_held *held,
+                         struct hlc_ts timestamp) {
+    const Lightcone__V1__FollowerSetRequest *request = (const void *)call->request;
+    const struct command_follower *record = &held->followers.items[0].follower;
+    Lightcone__V1__FollowerSetResponse *response = ADMIN_NEW(call, follower_set_response);
+    response->pin = pin_of(call, record);
+    response->fences = list_fences(call, &held->fence, &response->n_fences);
+    if (!request->claim) {
+        admin__reply(call, &response->base);
+        return;
+    }
+    const struct fence_config job = {.keyspace = request->keyspace_id,
+                                     .goal = FENCE_HOLD,
+                                     .hold = {COMMAND_RETAIN_HOLD, .id = record->id,
+                                              .hold = command_hold_for(record, timestamp)}};
+    call->progress = response;
+    admin__fence_run(call, job, on_held);
+}
+
+static void on_follower(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__told(router, result);
+    struct command_space space;
+    if (call == NULL) { return; }
+    if (command_space_decode(result->payload, &space) != STATUS_OK ||
+        space.held.followers.count != 1) {
+        admin__fail(call, STATUS_UNAVAILABLE, NULL, "the shard's response lacks the follower");
+    } else {
+        hold_history(call, &space.held, result->certificate.timestamp);
+    }
+    command_held_deinit(&space.held);
+}
+
+static enum status check_follower(const Lightcone__V1__FollowerSetRequest *request,
+                                  struct err *err) {
+    const Lightcone__V1__Pin *pin = request->pin;
+    if (pin == NULL || pin->id == 0 || pin->follower == NULL || pin->at == HLC_MAX.v) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "pin: requires an id, a follower and a valid position");
+    }
+    if (pin->follower->start.len > SHARD_KEY_SIZE_MAX ||
+        pin->follower->end.len > SHARD_KEY_SIZE_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "pin.follower: a bound is longer than a key");
+    }
+    if (pin->follower->state.len > COMMAND_FOLLOWER_STATE_SIZE_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "pin.follower.state: must be at most %d bytes",
+                       COMMAND_FOLLOWER_STATE_SIZE_MAX);
+    }
+    if (request->lease_ms > request->ttl_ms) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "lease_ms: must be at most ttl_ms");
+    }
+    char owner[COMMAND_PIN_OWNER_SIZE];
+    const enum status st = admin__take_text("owner", pin->owner, owner, sizeof(owner), err);
+    return st == STATUS_OK ? check_ttl(request->ttl_ms, err) : st;
+}
+
+static struct command_retain follower_order(const Lightcone__V1__FollowerSetRequest *request) {
+    const Lightcone__V1__Pin *pin = request->pin;
+    const Lightcone__V1__Follower *it = pin->follower;
+    return (struct command_retain){request->claim ? COMMAND_RETAIN_CLAIM : COMMAND_RETAIN_SAVE,
+                                   {pin->at},
+                                   pin->id,
+                                   request->ttl_ms * 1000,
+                                   .until_min = {request->until_min},
+                                   .follower = {pin->id,
+                                                {pin->at},
+                                                .fence = it->fence,
+                                                .process = request->process,
+                                                .effects = pin->effects,
+                                                .owner = slice_from_string(pin->owner),
+                                                .start = slice_make(it->start.data, it->start.len),
+                                                .end = slice_make(it->end.data, it->end.len),
+                                                .state = slice_make(it->state.data, it->state.len)},
+                                   .lease_us = (uint64_t)request->lease_ms * 1000,
+                                   .resumes = request->resume};
+}
+
+void admin__follower_set(struct admin_call *call) {
+    const Lightcone__V1__FollowerSetRequest *request = (const void *)call->request;
+    const struct catalog_keyspace *keyspace = keyspace_of(call, request->keyspace_id);
+    struct slice key;
+    struct err err;
+    if (keyspace == NULL || admin__failed(call, check_follower(request, &err), &err) ||
+        admin__refuse_initializing(call, keyspace) ||
+        !admin__full_key(call, keyspace->id, (ProtobufCBinaryData){0}, "key", &key)) {
+        return;
+    }
+    struct catalog *catalog = node_core_catalog(admin__core(call));
+    if (catalog_cluster_version(catalog) < CLUSTER_VERSION_FOLLOWERS) {
+        admin__fail(call, STATUS_NOT_SUPPORTED, NULL,
+                    "followers require cluster version 14: run `lightcone cluster upgrade`");
+        return;
+    }
+    if (request->previous != 0 &&
+        request->previous < shard_map_recovered_at(catalog_shard_map(catalog), keyspace->id).v) {
+        admin__fail(call, STATUS_SNAPSHOT_TOO_OLD, NULL,
+                    "an unsafe recovery may have lost commits");
+        return;
+    }
+    const struct command_retain order = follower_order(request);
+    send_order(call, &order, key, on_follower);
 }

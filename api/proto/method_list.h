@@ -70,6 +70,7 @@ X(Admin, ShardUnsafeRecover, shard_unsafe_recover, ShardUnsafeRecover, ADMIN, CH
 X(Admin, ShardSplit, shard_split, ShardSplit, ADMIN, CHANGES, CATALOG)                             \
 X(Admin, ShardMerge, shard_merge, ShardMerge, ADMIN, CHANGES, CATALOG)                             \
 X(Admin, ShardRetain, shard_retain, ShardRetain, ADMIN, IDEMPOTENT, CATALOG)                       \
+X(Admin, FollowerSet, follower_set, FollowerSet, ADMIN, IDEMPOTENT, CATALOG)                       \
 X(Admin, ShardTransferLeader, shard_transfer_leader, ShardTransferLeader, ADMIN, CHANGES, CATALOG) \
 X(Admin, TxnList, txn_list, TxnList, OPERATOR, READS, CORE)                                        \
 X(Admin, TxnWhy, txn_why, TxnWhy, OPERATOR, READS, CATALOG)                                        \

@@ -55,6 +55,11 @@ bool proto_request_only_reads(const ProtobufCMessage *request) {
            AS(ShardRetain)->backup == NULL;
 }
 
+bool proto_request_only_reports(const ProtobufCMessage *request) {
+    if (IS(follower_set)) { return AS(FollowerSet)->claim == 0; }
+    return IS(shard_retain) && AS(ShardRetain)->backup != NULL && AS(ShardRetain)->ttl_ms == 0;
+}
+
 bool proto_request_is_declarative(const ProtobufCMessage *request) {
     return IS(keyspace_create) || IS(topic_create) || IS(topic_alter) || IS(topic_delete);
 }

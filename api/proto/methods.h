@@ -45,6 +45,8 @@ static inline bool proto_method_is_audited(const struct proto_method *self) {
 // Returns whether this request of an audited method only lists or plans. Then it is not audited, it
 // may be resent, and an operator may send it.
 bool proto_request_only_reads(const ProtobufCMessage *request);
+// Returns whether it only reports the progress of a backup, ledger or feed. Then it is not audited.
+bool proto_request_only_reports(const ProtobufCMessage *request);
 // Returns whether a request states how things should be, and so may find nothing to change.
 // Applications send these whenever they start.
 bool proto_request_is_declarative(const ProtobufCMessage *request);

@@ -385,6 +385,7 @@ void node_core_destroy(struct node_core *self) {
     self->gateway = self->host.gateway = NULL;
     router_destroy(self->router);
     self->router = self->host.router = NULL;
+    node_core__forget_first_holds(self, true);
     participant_destroy(self->participant);
     node_core__version_end(self);
     node_core__absorb_destroy(self);

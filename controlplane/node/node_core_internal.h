@@ -43,6 +43,7 @@ struct node_retain {
     struct node_history *histories;
     uint32_t history_count;
     uint32_t history_capacity;
+    struct node_followed *followed;  // keyspaces
 };
 
 struct node_seal {
@@ -281,6 +282,12 @@ void node_core__seal_turn(struct node_core *self);
 
 // node_retention.c
 void node_core__retain_on_time(void *ctx);
+// Returns this node's copy of the hold of the keyspace's first shard, and keeps it fresh. NULL: the
+// shard needs none.
+const struct command_hold *node_core__first_hold(struct node_core *self,
+                                                 const struct shard_descriptor *shard);
+// Frees the copies that are no longer used. Without a router, `all` frees the others too.
+void node_core__forget_first_holds(struct node_core *self, bool all);
 // Returns the key at which to split etcd's leases off a shard, or NULL. The caller owns it.
 struct bytes *node_core__lease_split_key(struct node_core *self,
                                          const struct shard_descriptor *shard);

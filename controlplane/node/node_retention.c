@@ -14,6 +14,7 @@
 #include "dataplane/base/tables.h"
 #include "dataplane/replica/replica_room.h"
 #include "dataplane/shard/shard_recovery.h"
+#include "txn/apply/apply_follower.h"
 #include "txn/command/command_meta.h"
 
 enum {
@@ -131,13 +132,13 @@ static bool may_propose(const struct node_core *self, struct shard_id shard) {
     return count < CHECKS_MAX;
 }
 
-static void propose(struct node_core *self, struct replica *replica,
-                    enum command_retain_action action, struct hlc_ts want) {
+static void propose_order(struct node_core *self, struct replica *replica,
+                          const struct command_retain *order) {
     struct buf payload;
     struct codec_writer w;
     buf_init(&payload, PAYLOAD_SIZE_MAX);
     codec_writer_init(&w, &payload);
-    command_retain_encode(&w, &(struct command_retain){action, .at = want});
+    command_retain_encode(&w, order);
     ASSERT(w.status == STATUS_OK);
     struct node_frontier *frontier = mem_alloc(sizeof(*frontier));
     *frontier = (struct node_frontier){{.payload = buf_slice(&payload),
@@ -152,6 +153,11 @@ static void propose(struct node_core *self, struct replica *replica,
         mem_free(frontier);
     }
     buf_deinit(&payload);
+}
+
+static void propose(struct node_core *self, struct replica *replica,
+                    enum command_retain_action action, struct hlc_ts want) {
+    propose_order(self, replica, &(struct command_retain){action, .at = want});
 }
 
 // What a home committed on lagging time is younger than its timestamps say.
@@ -238,6 +244,11 @@ static void check_replica(struct node_core *self, struct replica *replica, uint6
     if (self->gateway != NULL && apply_watermark_due(self->apply, shard->id, wall_us)) {
         gateway_raise_watermark(self->gateway, shard->id);
     }
+    const struct command_hold *first = node_core__first_hold(self, shard);
+    if (first != NULL && apply_hold_is_due(self->apply, shard->id, first, retention_us) &&
+        may_propose(self, shard->id)) {
+        propose_order(self, replica, &(struct command_retain){COMMAND_RETAIN_MOVE, .hold = *first});
+    }
     // A shard at its limit keeps everything, but its outcomes still expire.
     const struct hlc_ts limit = gc_limit(self, bytes_slice(shard->start));
     const bool may_advance = hlc_before(apply_gc(self->apply, shard->id), limit);
@@ -248,7 +259,8 @@ static void check_replica(struct node_core *self, struct replica *replica, uint6
         ASSERT_IF(retention_us == 0 || retention_us > wall_us, want.v == 0);
         ASSERT_IF(want.v != 0, !hlc_before(hlc_from_wall(wall_us - retention_us), want));
         propose(self, replica, COMMAND_RETAIN_FRONTIER, hlc_smaller(want, limit));
-    } else if (needs_renewal(self, replica, wall_us, retention_us) &&
+    } else if ((needs_renewal(self, replica, wall_us, retention_us) ||
+                apply_follower_has_expired(self->apply, shard->id, hlc_from_wall(wall_us))) &&
                may_propose(self, shard->id)) {
         propose(self, replica, COMMAND_RETAIN_FRONTIER, HLC_ZERO);
     }
@@ -300,4 +312,5 @@ void node_core__retain_on_time(void *ctx) {
                       &recovered);
     }
     mem_free(recovered.keyspaces);
+    node_core__forget_first_holds(self, false);
 }

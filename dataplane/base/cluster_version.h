@@ -134,4 +134,5 @@ enum cluster_version {
     CLUSTER_VERSION_LEADER_ORDER = CLUSTER_VERSION_14,   // leaders take floors and publish
     CLUSTER_VERSION_EXPIRY_BOUNDS = CLUSTER_VERSION_14,  // follower scans learn of expiry times
     CLUSTER_VERSION_JOB_OPTIONS = CLUSTER_VERSION_14,    // jobs with headers, skips and tuples
+    CLUSTER_VERSION_FOLLOWERS = CLUSTER_VERSION_14,      // one record replaces a follower's pins
 };

@@ -41,7 +41,7 @@ TOPICS = {
     "contention": ("Lock contention", "Admin.TxnList Admin.TxnWhy"),
     "tracing": ("Transaction tracing", "Admin.TxnTrace"),
     "jobs": ("Jobs", "Admin.Job*"),
-    "backup": ("Backup and restore", "Admin.ShardRetain Admin.Record* Admin.KeyspaceFence"),
+    "backup": ("Backup and restore", "Admin.ShardRetain Admin.FollowerSet Admin.Record* Admin.KeyspaceFence"),
     "recovery": ("Recovery from quorum loss", "Admin.*UnsafeRecover Admin.NodeRescue ShardRecovery"),
     "access": ("Access control", "Admin.Grant* Admin.Token* Admin.WhoAmI"),
     "certificates": ("Certificate revocation", "Admin.CertRevoke Admin.RevocationList"),

@@ -15,7 +15,7 @@
 
 enum {
     SNAPSHOT_SPANS_MAX = 8,
-    SNAPSHOT_META_SIZE_MAX = 16384,  // below cluster version 11, peers take 8192
+    SNAPSHOT_META_SIZE_MAX = 1 << 20,  // below cluster version 14, peers take 16384
     SNAPSHOT_STAGE_PREFIX_SIZE = 9,
     SNAPSHOT_KEY_SIZE_MAX = 64 << 10,
 };

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// Rounds that move the pin alternate with exports. Rows would come from a watch, which
-// clients_watches.c checks.
+// Saves of the position alternate with exports. Below CLUSTER_VERSION_FOLLOWERS, a save moves a pin
+// on each shard. Rows would come from a watch, which clients_watches.c checks.
 #include "tests/sim/backup_log.h"
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
+#include "tests/sim/damage.h"
 #include "tests/sim/world.h"
 #include "txn/command/command_records.h"
 
@@ -36,6 +37,7 @@ static const struct shard_descriptor *find_pinned(const struct sim_node *node) {
         }
         struct command_space space;
         apply_space(node_core_apply(node->core), replica_shard(replica), &space);
+        if (space.held.followers.count > 0) { return replica_descriptor(replica); }
         for (uint32_t k = 0; k < space.held.pin_count; k++) {
             if (space.held.pins[k].id == PIN_ID) { return replica_descriptor(replica); }
         }
@@ -59,15 +61,35 @@ static bool ask_release(struct sim_backup_log *self) {
     return sim_actor_wait(&self->actor, INTERVAL_NS);
 }
 
+static bool has_followers(const struct sim_world *world) {
+    const struct catalog *catalog = sim_newest_catalog(world);
+    return catalog != NULL && catalog_cluster_version(catalog) >= CLUSTER_VERSION_FOLLOWERS;
+}
+
+static struct command_retain next_order(struct sim_backup_log *self) {
+    const struct command_follower follower = {PIN_ID, self->saved, .effects = true};
+    self->has_record |= self->cursor == NULL && has_followers(self->actor.call.world);
+    if (!self->has_record) {
+        return (struct command_retain){
+            COMMAND_RETAIN_PIN,     self->saved,    PIN_ID, COMMAND_PIN_TTL_US_MAX,
+            SHARD_FOLLOW_PIN_OWNER, .effects = true};
+    }
+    if (self->claimed.v != 0) {
+        return (struct command_retain){COMMAND_RETAIN_HOLD, .id = PIN_ID,
+                                       .hold = command_hold_for(&follower, self->claimed)};
+    }
+    return (struct command_retain){self->is_claimed ? COMMAND_RETAIN_SAVE : COMMAND_RETAIN_CLAIM,
+                                   self->saved, PIN_ID, COMMAND_PIN_TTL_US_MAX,
+                                   .follower = follower};
+}
+
 static bool ask(struct sim_actor *actor) {
     struct sim_backup_log *self = (struct sim_backup_log *)actor;
     if (actor->call.world->steward.last_client_done) { return ask_release(self); }
     if (!self->is_exporting) {
         struct codec_writer w = begin_call(self, COMMAND_RETAIN, bytes_slice(self->cursor));
-        command_retain_encode(&w,
-                              &(struct command_retain){COMMAND_RETAIN_PIN, self->saved, PIN_ID,
-                                                       COMMAND_PIN_TTL_US_MAX,
-                                                       SHARD_FOLLOW_PIN_OWNER, .effects = true});
+        const struct command_retain order = next_order(self);
+        command_retain_encode(&w, &order);
         return true;
     }
     struct command_export request = {.after = self->saved, .at = self->latest};
@@ -89,10 +111,18 @@ static void take_pin(struct sim_backup_log *self, const struct router_result *re
     struct command_space space;
     const enum status st = command_space_decode(result->payload, &space);
     ASSERT(st == STATUS_OK);
-    set_cursor(self, shard_user_key(space.end));
+    const bool is_walking = !self->has_record || self->claimed.v != 0;
+    if (is_walking) { set_cursor(self, shard_user_key(space.end)); }
     command_held_deinit(&space.held);
     self->latest = hlc_larger(self->latest, result->certificate.timestamp);
+    if (!is_walking && !self->is_claimed) {
+        self->claimed = result->certificate.timestamp;
+        return;
+    }
     if (self->cursor != NULL) { return; }
+    self->claimed = HLC_ZERO;
+    // Now and then it claims the record again, as after a restart.
+    self->is_claimed = self->has_record && prng_below(&self->actor.prng, 8) != 0;
     if (self->first.v == 0) { self->first = self->saved = self->latest; }
     self->is_exporting = true;
 }

@@ -203,7 +203,7 @@ struct hlc_ts apply_followed_from(struct apply *self, struct shard_id id);
 // Returns how far the slowest continuous backup has `saved`, and when the next scheduled backup is
 // `due`. Each is zero if there is no such backup.
 struct command_backup apply_backup_status(struct apply *self, struct shard_id id);
-// Returns the oldest pin of a backup, ledger or feed; zero = there is none.
+// Returns the oldest position of a backup, ledger or feed; zero = there is none.
 struct hlc_ts apply_followed_until(struct apply *self, struct shard_id id);
 // Tells whether a FRONTIER is worth an entry at that time, and which one. A retention of 0 keeps
 // every version; the entry then only lets the shard's outcomes grow old.

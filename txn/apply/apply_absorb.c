@@ -190,6 +190,7 @@ static void join_held(const struct pair *self) {
     apply__receipts_absorb(&held->receipts, &right->receipts, self->now);
     held->gaps = apply__gaps_at(self->apply, further_aged(self), self->now);
     apply__pins_absorb(held, right);
+    apply__hold_absorb(&held->hold, &right->hold);
     apply__journal_absorb(self->apply, self->left, self->right, self->now);
     apply__fence_absorb(&held->fence, &right->fence);
     apply__held_put(self->apply, self->left);

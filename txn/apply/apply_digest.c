@@ -71,6 +71,10 @@ static uint64_t held_digest(const struct command_held *held) {
         const struct command_pin *pin = &held->pins[i];
         digest = hash64_u64(hash64_u64(hash64_u64(digest + pin->id) + pin->at.v) + pin->until.v);
     }
+    digest += held->hold.as_of.v + held->hold.at.v + held->hold.journal.v + held->hold.is_exact;
+    for (uint32_t i = 0; i < held->followers.count; i++) {
+        digest = hash64(bytes_slice(held->followers.items[i].encoded), digest);
+    }
     for (uint32_t i = 0; i < held->backup_count; i++) {
         const struct command_backup *it = &held->backups[i];
         digest = hash64_u64(hash64_u64(hash64_u64(digest + it->id) + it->saved.v) + it->due.v);

@@ -46,6 +46,7 @@ enum {
 };
 enum { LOCAL_VALUE_SIZE_MAX = 512 + COMMAND_COUNTERS_SIZE_MAX + COMMAND_ORIGIN_SIZE_MAX };
 enum { APPLY_LOCAL_COVERAGE = 0x28, APPLY_LOCAL_INDEX = 0x29 };  // apply_index.c
+enum { APPLY_LOCAL_FOLLOWER = 0x2A };                            // apply_follower.c
 
 struct apply {
     struct engine *engine;
@@ -140,6 +141,7 @@ struct apply_shard {
     bool size_wanted;  // by the next job
     uint64_t applied;
     struct hlc_ts timestamp;   // largest of its applied commands
+    struct hlc_ts gc_wanted;   // by the last FRONTIER that the hold kept back; not stored
     struct command_held held;  // of a sealed shard: that of its snapshot
     struct apply_garbage garbage;
     struct apply_coverage coverage;
@@ -330,6 +332,22 @@ struct engine_cursor *apply__space_cursor(struct apply *self, const struct apply
 struct engine_cursor *apply__space_cursor_with_gaps(struct apply *self,
                                                     const struct apply_shard *shard, uint8_t kind);
 
+// --- Followers, and the hold that they put on a shard (apply_follower.c) ---
+
+void apply__followers_load(struct apply *self, struct apply_shard *shard);
+void apply__followers_store(struct apply *self, const struct apply_shard *shard);
+void apply__followers_erase(struct apply *self, struct apply_shard *shard);
+// Removes the followers that have expired, or that the order releases or overrides.
+void apply__followers_drop(struct apply *self, struct apply_shard *shard,
+                           const struct command_retain *order, struct hlc_ts now);
+// Applies CLAIM or SAVE. With the rest, the caller stores shard->held.
+NODISCARD enum status apply__follower_set(struct apply *self, struct apply_shard *shard,
+                                          const struct command_retain *order, struct hlc_ts now);
+NODISCARD enum status apply__hold_lower(struct command_held *held,
+                                        const struct command_hold *wanted);
+void apply__hold_move(struct command_held *held, const struct command_hold *first);
+void apply__hold_absorb(struct command_hold *hold, const struct command_hold *other);
+
 // --- The frontier and its pins (apply_retain.c) ---
 
 void apply__retain(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
@@ -348,6 +366,11 @@ void apply__held_split(struct apply *self, const struct apply_shard *left,
 void apply__pins_absorb(struct command_held *held, const struct command_held *right);
 // Notes that the shard may hold garbage of any time from `first` to `last`.
 void apply__note_writes(struct apply_shard *shard, struct hlc_ts first, struct hlc_ts last);
+// Returns why the shard cannot set the order's pin, unless it is for lack of room.
+NODISCARD enum status apply__pin_check(const struct command_held *held,
+                                       const struct command_retain *order, struct hlc_ts now);
+// Returns how far the GC threshold advances at a time.
+uint64_t apply__gc_step_us(uint64_t retention_us);
 
 // --- Filters (apply_filter.c) and sweeps (apply_sweep.c) ---
 

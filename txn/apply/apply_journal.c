@@ -132,9 +132,10 @@ void apply__journal_outcome(struct apply *self, const struct apply_shard *shard,
 
 // --- Pins
 
-// Returns the time after which the pins need changes; HLC_MAX = they need none.
+// Returns the time after which the pins and the hold need changes; HLC_MAX = they need none.
 static struct hlc_ts needed_after(const struct command_held *held, struct hlc_ts now) {
-    struct hlc_ts after = HLC_MAX;
+    struct hlc_ts after = command_hold_journal(&held->hold);
+    if (hlc_before(after, HLC_MAX)) { after = hlc_smaller(after, now); }
     for (uint32_t i = 0; i < held->pin_count; i++) {
         const struct command_pin *pin = &held->pins[i];
         if (pin->effects && !hlc_before(pin->until, now)) {

@@ -68,6 +68,7 @@ void apply__held_load(struct apply *self, struct apply_shard *shard) {
               status_text(st));
     }
     buf_deinit(&value);
+    apply__followers_load(self, shard);
     if (!shard->hollow) { apply__note_writes(shard, (struct hlc_ts){1}, newest); }
 }
 
@@ -81,6 +82,7 @@ void apply__held_split(struct apply *self, const struct apply_shard *left,
     right->held.receipts = left->held.receipts;
     right->held.journal = left->held.journal;
     right->held.journal.moved = left->held.merged;
+    apply__hold_absorb(&right->held.hold, &left->held.hold);
     if (left->held.pin_count > 0 && !MUTANT(PINS_NOT_SPLIT)) {
         right->held.pin_count = left->held.pin_count;
         right->held.pins = mem_alloc_array(left->held.pin_count, sizeof(*left->held.pins));
@@ -108,7 +110,7 @@ static void remove_pin(struct command_held *held, uint32_t at) {
     memmove(held->pins + at, held->pins + at + 1, (held->pin_count - at) * sizeof(*held->pins));
 }
 
-// Lowers the GC threshold to the pins that live at `now`, and to a raised fence.
+// Lowers the GC threshold to the pins that live at `now`, to the hold, and to a raised fence.
 static struct hlc_ts below_pins(const struct command_held *held, struct hlc_ts frontier,
                                 struct hlc_ts now) {
     for (uint32_t i = 0; i < held->pin_count; i++) {
@@ -117,7 +119,7 @@ static struct hlc_ts below_pins(const struct command_held *held, struct hlc_ts f
         }
     }
     if (held->fence.raised) { frontier = hlc_smaller(frontier, held->fence.since); }
-    return frontier;
+    return hlc_smaller(frontier, command_hold_at(&held->hold));
 }
 
 // A swap's order names the owner whose pins give way. They go in the entry that moves the GC
@@ -139,6 +141,7 @@ static void advance_gc(struct apply_shard *shard, const struct log_entry *entry,
     const struct hlc_ts limit = MUTANT(ABOVE_CLOSED) ? want : hlc_smaller(want, entry->closed);
     const struct hlc_ts gc = below_pins(&shard->held, limit, entry->timestamp);
     if (hlc_before(gc, want)) { MARK("apply.frontier_held"); }
+    if (hlc_before(command_hold_at(&shard->held.hold), want)) { shard->gc_wanted = want; }
     shard->held.gc = hlc_larger(shard->held.gc, gc);
     apply__fence_trim(&shard->held);
     if (!hlc_before(shard->held.gc, shard->garbage.newest)) { shard->garbage.oldest = HLC_ZERO; }
@@ -152,8 +155,8 @@ static uint32_t find_pin(const struct command_held *held, uint64_t id) {
     return at;
 }
 
-static enum status set_pin(struct command_held *held, const struct command_retain *order,
-                           struct hlc_ts now) {
+enum status apply__pin_check(const struct command_held *held, const struct command_retain *order,
+                             struct hlc_ts now) {
     const uint32_t at = find_pin(held, order->id);
     const struct hlc_ts until = at < held->pin_count ? held->pins[at].until : HLC_ZERO;
     if (hlc_before(until, order->until_min)) { return STATUS_SNAPSHOT_TOO_OLD; }
@@ -169,6 +172,18 @@ static enum status set_pin(struct command_held *held, const struct command_retai
         }
         if (command_fence_gap_end(&held->fence, wanted).v != 0) { return STATUS_SNAPSHOT_TOO_OLD; }
     }
+    return STATUS_OK;
+}
+
+// A follower of release 0.5 cannot see the record that has replaced its pin. It must not start over.
+static enum status set_pin(struct command_held *held, const struct command_retain *order,
+                           struct hlc_ts now) {
+    if (command_followers_find(&held->followers, order->id) != NULL) {
+        return STATUS_FAILED_PRECONDITION;
+    }
+    const enum status st = apply__pin_check(held, order, now);
+    if (st != STATUS_OK) { return st; }
+    const uint32_t at = find_pin(held, order->id);
     if (at == COMMAND_PINS_MAX) { return STATUS_RESOURCE_EXHAUSTED; }
     if (at == held->pin_count) {
         held->pins = mem_realloc(held->pins, ++held->pin_count * sizeof(*held->pins));
@@ -250,6 +265,18 @@ static void check_gc(const struct command_held *held, struct hlc_ts before,
     }
 }
 
+// The record or the hold replaces the follower's pin in one entry, so its history is never free.
+static enum status follow(struct apply *self, struct apply_shard *shard,
+                          const struct command_retain *order, struct hlc_ts now) {
+    struct command_held *held = &shard->held;
+    const enum status st = order->action == COMMAND_RETAIN_HOLD
+                               ? apply__hold_lower(held, &order->hold)
+                               : apply__follower_set(self, shard, order, now);
+    const uint32_t at = find_pin(held, order->id);
+    if (st == STATUS_OK && at < held->pin_count) { remove_pin(held, at); }
+    return st;
+}
+
 void apply__retain(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
                    struct apply_result *out) {
     struct command_held *held = &shard->held;
@@ -267,6 +294,11 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
             remove_pin(held, i - 1);
         }
     }
+    apply__followers_drop(self, shard, &order, entry->timestamp);
+    if (command_retain_sets_follower(&order) || order.action == COMMAND_RETAIN_HOLD) {
+        out->status = follow(self, shard, &order, entry->timestamp);
+    }
+    if (order.action == COMMAND_RETAIN_MOVE) { apply__hold_move(held, &order.hold); }
     if (order.action == COMMAND_RETAIN_FRONTIER) {
         override_pins(held, &order);
         advance_gc(shard, entry, order.at);
@@ -314,6 +346,10 @@ struct command_backup apply_backup_status(struct apply *self, struct shard_id id
 struct hlc_ts apply_followed_until(struct apply *self, struct shard_id id) {
     const struct command_held *held = &apply__shard(self, id)->held;
     struct hlc_ts oldest = HLC_ZERO;
+    for (uint32_t i = 0; i < held->followers.count; i++) {
+        const struct hlc_ts at = held->followers.items[i].follower.at;
+        if (at.v != 0) { oldest = oldest.v != 0 ? hlc_smaller(oldest, at) : at; }
+    }
     for (uint32_t i = 0; i < held->pin_count; i++) {
         const struct command_pin *pin = &held->pins[i];
         if (pin->at.v == 0 || !command_pin_follows(pin)) { continue; }
@@ -346,7 +382,7 @@ void apply_space(struct apply *self, struct shard_id id, struct command_space *o
     }
 }
 
-static uint64_t step_us(uint64_t retention_us) {
+uint64_t apply__gc_step_us(uint64_t retention_us) {
     const uint64_t least = retention_us / 2 < STEP_US_MIN ? retention_us / 2 : STEP_US_MIN;
     const uint64_t step = retention_us / STEPS;
     return step < least ? least : step > STEP_US_MAX ? STEP_US_MAX : step;
@@ -379,7 +415,8 @@ bool apply_frontier_due(struct apply *self, struct shard_id id, uint64_t wall_us
     const struct hlc_ts reach = below_pins(&shard->held, *out_want, now);
     if (garbage->oldest.v != 0 && hlc_before(shard->held.gc, reach) &&
         !hlc_before(reach, garbage->oldest) &&
-        (silent || !hlc_before(reach, hlc_add_us(shard->held.gc, step_us(retention_us))))) {
+        (silent ||
+         !hlc_before(reach, hlc_add_us(shard->held.gc, apply__gc_step_us(retention_us))))) {
         return true;
     }
     return !apply__is_old(self->kept_us, garbage->newest, shard->timestamp) &&

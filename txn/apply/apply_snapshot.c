@@ -143,6 +143,7 @@ static void forget_index(struct apply *self, struct apply_shard *shard) {
     static const uint8_t marks[] = {APPLY_LOCAL_APPLIED, APPLY_LOCAL_HOLLOW, APPLY_LOCAL_BASE,
                                     APPLY_LOCAL_HELD};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
+    apply__followers_erase(self, shard);
     command_held_deinit(&shard->held);
     apply__index_cover(self, shard, (struct apply_coverage){0});
     for (size_t i = 0; i < sizeof(marks); i++) {
@@ -228,7 +229,10 @@ static void meta_encode(const struct apply_shard *shard, struct buf *out) {
     codec_writer_init(&w, out);
     codec_put_u8(&w, holds ? META_FORMAT_HELD : META_FORMAT);
     codec_put_u64(&w, shard->timestamp.v);
-    if (holds) { command_held_encode(&w, &held); }
+    if (holds) {
+        command_held_encode(&w, &held);
+        command_held_encode_followers(&w, &held);
+    }
     if (w.status != STATUS_OK) { FATAL("out of memory for a snapshot header"); }
 }
 
@@ -275,6 +279,7 @@ static enum status meta_decode(struct slice meta, struct hlc_ts *out_timestamp,
     if (format == META_FORMAT) { return codec_finish(&r); }
     if (out_held == NULL) { return r.status; }
     command_held_decode(&r, out_held);
+    command_held_decode_followers(&r, out_held);
     return codec_finish(&r);
 }
 
@@ -491,6 +496,7 @@ static void port_ingest_end(void *ctx, struct shard_id id, uint64_t index, struc
     ASSERT(shard->held.pins == NULL);
     shard->held = held;
     apply__held_put(self, shard);
+    apply__followers_store(self, shard);
     apply__put_base(self, id, base);
     if (MUTANT(BASE_APART)) { apply__write_batch(self); }
     become_whole(self, shard, index, timestamp);
@@ -542,6 +548,7 @@ static bool port_stage_seal(void *ctx, struct shard_id id, const struct shard_ra
     forget_index(self, shard);
     shard->held = held;
     apply__held_put(self, shard);
+    apply__followers_store(self, shard);
     apply__put_seal(self, shard);
     apply__put_base(self, id, base);
     apply__become_hollow(self, shard);

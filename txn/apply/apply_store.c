@@ -13,6 +13,7 @@
 //   0x1C | be64 shard | ...       -> its journal (apply_journal.c)
 //   0x1D | be64 shard             -> proofs of committed splits, opaque here
 //   0x1E to 0x20                  -> receipts, which replace 0x11 and 0x14 (apply_receipt_store.c)
+//   0x2A | be64 shard | id        -> a follower (apply_follower.c)
 //
 // An outcome older than APPLY_OUTCOME_KEPT_US counts as absent, judged by the timestamps of the
 // entries alone, so that all replicas agree. Its removal then decides nothing and may happen at any

@@ -6,6 +6,9 @@ static void lower(struct hlc_ts *earliest, struct hlc_ts time) {
 }
 
 void command_backup_add(struct command_backup *worst, const struct command_held *held) {
+    // A follower may have found no room for its status.
+    const struct hlc_ts journal = command_hold_journal(&held->hold);
+    if (held->hold.is_exact && hlc_before(journal, HLC_MAX)) { lower(&worst->saved, journal); }
     // A follower of release 0.3 has only its pin.
     for (uint32_t i = 0; i < held->pin_count; i++) {
         const struct command_pin *pin = &held->pins[i];

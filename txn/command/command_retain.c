@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //   order: u8 format | u8 action | varint at | varint id | varint ttl_us | slice owner
+//          | for CLAIM and SAVE: follower | varint lease_us | u8 resumes
+//          | for HOLD and MOVE: hold
 //          | [u64 until_min]
 //   held:  u64 gc | [fence] | varint count | (u64 id | u64 at | u64 until | slice owner)*
 //          | if the count has HAS_JOURNAL: u64 mask of `effects` | u64 after | u64 imported
@@ -7,6 +9,7 @@
 //          | if it has HAS_BACKUPS: varint count | (u64 id | u64 saved | u64 due)*
 //          | if it has HAS_RECEIPTS: u64 watermark | u64 awaited | u64 due
 //          | if it has RECEIPT_KEYS: u64 coarse | u64 widened | u64 purged
+//          | if it has HAS_HOLD: hold
 #include "txn/command/command_retain.h"
 
 #include "dataplane/base/mem.h"
@@ -17,6 +20,11 @@
 enum { RETAIN_FORMAT = 0x28 };
 enum { RETAIN_FORMAT_EFFECTS = 0x2D, HAS_JOURNAL = 0x1000, CEDED = 0x2000, MERGED = 0x4000 };
 enum { HAS_GAPS = 0x8000, HAS_BACKUPS = 0x800, HAS_RECEIPTS = 0x400, RECEIPT_KEYS = 0x200 };
+enum { HAS_HOLD = 0x100 };
+
+static bool has_hold(const struct command_retain *self) {
+    return self->action == COMMAND_RETAIN_HOLD || self->action == COMMAND_RETAIN_MOVE;
+}
 
 static void get_owner(struct codec_reader *r, char out[COMMAND_PIN_OWNER_SIZE]) {
     const struct slice text = codec_get_slice(r, COMMAND_PIN_OWNER_SIZE - 1);
@@ -37,11 +45,28 @@ void command_retain_encode(struct codec_writer *w, const struct command_retain *
     codec_put_varint(w, self->id);
     codec_put_varint(w, self->ttl_us);
     codec_put_slice(w, slice_from_string(self->owner));
+    if (command_retain_sets_follower(self)) {
+        command_follower_encode(w, &self->follower);
+        codec_put_varint(w, self->lease_us);
+        codec_put_u8(w, self->resumes);
+    }
+    if (has_hold(self)) { command_hold_encode(w, &self->hold); }
     if (self->until_min.v != 0) { codec_put_u64(w, self->until_min.v); }
+}
+
+static void get_follower(struct codec_reader *r, struct command_retain *out) {
+    command_follower_decode(r, &out->follower);
+    out->lease_us = codec_get_varint(r);
+    out->resumes = command__get_enum(r, 0, 2) != 0;
+    if (out->follower.id != out->id || !hlc_equal(out->follower.at, out->at) ||
+        out->lease_us > COMMAND_PIN_TTL_US_MAX) {
+        codec_fail(r);
+    }
 }
 
 enum status command_retain_decode(struct slice encoded, struct command_retain *out) {
     struct codec_reader r;
+    *out = (struct command_retain){0};
     codec_reader_init(&r, encoded);
     if (!command_is_retain(encoded)) { codec_fail(&r); }
     out->effects = codec_get_u8(&r) == RETAIN_FORMAT_EFFECTS;
@@ -50,6 +75,8 @@ enum status command_retain_decode(struct slice encoded, struct command_retain *o
     out->id = codec_get_varint(&r);
     out->ttl_us = codec_get_varint(&r);
     get_owner(&r, out->owner);
+    if (command_retain_sets_follower(out)) { get_follower(&r, out); }
+    if (has_hold(out)) { command_hold_decode(&r, &out->hold); }
     out->until_min.v = codec_remaining(&r) > 0 ? codec_get_u64(&r) : 0;
     const bool is_backup = out->action == COMMAND_RETAIN_BACKUP;
     const bool needs_id =
@@ -115,7 +142,8 @@ bool command_pin_follows(const struct command_pin *self) {
 bool command_held_is_used(const struct command_held *self) {
     return self->gc.v != 0 || self->pin_count > 0 || self->journal.imported.v != 0 || self->ceded ||
            self->merged.v != 0 || self->gaps.older_us != 0 || self->backup_count > 0 ||
-           self->receipts.are_used || command_fence_is_used(&self->fence);
+           self->receipts.are_used || self->hold.as_of.v != 0 ||
+           command_fence_is_used(&self->fence);
 }
 
 void command_held_encode(struct codec_writer *w, const struct command_held *self) {
@@ -126,7 +154,8 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
                             (self->gaps.older_us != 0 ? HAS_GAPS : 0) |
                             (self->backup_count > 0 ? HAS_BACKUPS : 0) |
                             (self->receipts.are_used ? HAS_RECEIPTS : 0) |
-                            (self->receipts.have_keys ? RECEIPT_KEYS : 0));
+                            (self->receipts.have_keys ? RECEIPT_KEYS : 0) |
+                            (self->hold.as_of.v != 0 ? HAS_HOLD : 0));
     for (uint32_t i = 0; i < self->pin_count; i++) {
         codec_put_u64(w, self->pins[i].id);
         codec_put_u64(w, self->pins[i].at.v);
@@ -154,6 +183,7 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
         codec_put_u64(w, self->receipts.widened.v);
         codec_put_u64(w, self->receipts.purged.v);
     }
+    if (self->hold.as_of.v != 0) { command_hold_encode(w, &self->hold); }
 }
 
 void command_held_decode(struct codec_reader *r, struct command_held *out) {
@@ -161,7 +191,7 @@ void command_held_decode(struct codec_reader *r, struct command_held *out) {
     command_fence_decode(r, &out->fence);
     const uint64_t head = codec_get_varint(r);
     const uint64_t count = head & ~(uint64_t)(HAS_JOURNAL | CEDED | MERGED | HAS_GAPS |
-                                              HAS_BACKUPS | HAS_RECEIPTS | RECEIPT_KEYS);
+                                              HAS_BACKUPS | HAS_RECEIPTS | RECEIPT_KEYS | HAS_HOLD);
     out->ceded = (head & CEDED) != 0;
     if (count > COMMAND_PINS_MAX) { codec_fail(r); }
     if (r->status != STATUS_OK) { return; }
@@ -197,11 +227,23 @@ void command_held_decode(struct codec_reader *r, struct command_held *out) {
         out->receipts.widened.v = codec_get_u64(r);
         out->receipts.purged.v = codec_get_u64(r);
     }
+    if ((head & HAS_HOLD) != 0) { command_hold_decode(r, &out->hold); }
 }
 
 void command_held_deinit(struct command_held *self) {
     mem_free(self->pins);
+    command_followers_deinit(&self->followers);
     *self = (struct command_held){0};
+}
+
+void command_held_encode_followers(struct codec_writer *w, const struct command_held *self) {
+    if (self->followers.count > 0) { command_followers_encode(w, &self->followers); }
+}
+
+void command_held_decode_followers(struct codec_reader *r, struct command_held *out) {
+    if (out->hold.is_exact && codec_remaining(r) > 0) {
+        command_followers_decode(r, &out->followers);
+    }
 }
 
 void command_space_encode(struct codec_writer *w, const struct command_space *self) {
@@ -214,6 +256,7 @@ void command_space_encode(struct codec_writer *w, const struct command_space *se
     codec_put_varint(w, self->census.alive);
     codec_put_varint(w, self->census.history);
     codec_put_varint(w, self->census.dead);
+    command_held_encode_followers(w, &self->held);
 }
 
 enum status command_space_decode(struct slice encoded, struct command_space *out) {
@@ -228,5 +271,6 @@ enum status command_space_decode(struct slice encoded, struct command_space *out
     out->census.alive = codec_get_varint(&r);
     out->census.history = codec_get_varint(&r);
     out->census.dead = codec_get_varint(&r);
+    command_held_decode_followers(&r, &out->held);
     return codec_finish(&r);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // command_retain.h - commands that advance or pin a shard's GC threshold, and the state that they
 // change.
-// Invariants: an order's encoding is its log entry; a LOOK enters no log.
+// Invariants: an order's encoding is its log entry; a LOOK or LOOK_AT_HOLD enters no log.
 // Ownership:  values.
 // Thread:     pure.
 // See:        docs/internals/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c;
@@ -11,6 +11,7 @@
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
 #include "txn/command/command_fence.h"
+#include "txn/command/command_follower.h"
 
 enum { COMMAND_PINS_MAX = 64, COMMAND_PIN_OWNER_SIZE = 96, COMMAND_BACKUPS_MAX = 4 };
 #define COMMAND_PIN_TTL_US_MAX    (UINT64_C(7) * 24 * 3600 * 1000 * 1000)
@@ -21,12 +22,18 @@ enum command_retain_action {
     COMMAND_RETAIN_LOOK,
     COMMAND_RETAIN_FRONTIER,
     COMMAND_RETAIN_PIN,    // an id that is there gets the new timestamp and time
-    COMMAND_RETAIN_UNPIN,  // also removes the command_backup with that id
+    COMMAND_RETAIN_UNPIN,  // also removes the follower and the command_backup with that id
     // Sets a command_backup: saved up to `at`, due `ttl_us` later. CLUSTER_VERSION_BACKUP_ALERT.
     COMMAND_RETAIN_BACKUP,
     // Makes all receipts cover every key, if the GC threshold has reached `at`. Only for a shard
     // whose receipts have keys.
     COMMAND_RETAIN_WIDEN,
+    // The rest needs CLUSTER_VERSION_FOLLOWERS. Answers to it have no sizes.
+    COMMAND_RETAIN_LOOK_AT_HOLD,
+    COMMAND_RETAIN_CLAIM,  // first shard: creates or takes over a follower; HOLD must follow
+    COMMAND_RETAIN_SAVE,   // first shard: moves a claimed follower forward
+    COMMAND_RETAIN_HOLD,   // lowers the hold, and removes the pin with that id
+    COMMAND_RETAIN_MOVE,   // replaces the hold with a copy of the first shard's
     COMMAND_RETAIN_ACTION_COUNT
 };
 
@@ -40,7 +47,16 @@ struct command_retain {
     bool effects;  // PIN: as in command_pin
     // PIN: if not zero, the pin must exist and last this long. CLUSTER_VERSION_PIN_RENEWAL.
     struct hlc_ts until_min;
+    // CLAIM and SAVE take `id`, `at`, `ttl_us` and `until_min` as PIN does, and these:
+    struct command_follower follower;  // with the same id and position, and without times
+    uint64_t lease_us;
+    bool resumes;              // an existing follower keeps its position and state
+    struct command_hold hold;  // HOLD, MOVE
 };
+
+static inline bool command_retain_sets_follower(const struct command_retain *self) {
+    return self->action == COMMAND_RETAIN_CLAIM || self->action == COMMAND_RETAIN_SAVE;
+}
 bool command_is_retain(struct slice encoded);
 void command_retain_encode(struct codec_writer *w, const struct command_retain *self);
 NODISCARD enum status command_retain_decode(struct slice encoded, struct command_retain *out);
@@ -104,6 +120,8 @@ struct command_held {
     struct command_receipts receipts;
     uint32_t backup_count;
     struct command_backup backups[COMMAND_BACKUPS_MAX];
+    struct command_hold hold;
+    struct command_followers followers;  // not part of the encoding
 };
 // Returns whether there is anything to store.
 bool command_held_is_used(const struct command_held *self);
@@ -111,6 +129,9 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
 // Allocates the pins; the caller frees them, also after an error of the reader.
 void command_held_decode(struct codec_reader *r, struct command_held *out);
 void command_held_deinit(struct command_held *self);
+// The followers come last in a message, unless there are none.
+void command_held_encode_followers(struct codec_writer *w, const struct command_held *self);
+void command_held_decode_followers(struct codec_reader *r, struct command_held *out);
 
 // What a sweep of a replica's versions has left, in bytes before compression.
 struct command_census {
@@ -122,8 +143,8 @@ struct command_census {
 
 // The leader's answer to every action.
 struct command_space {
-    struct command_held held;
-    struct slice end;  // of the shard
+    struct command_held held;  // with all followers for LOOK and UNPIN, one for CLAIM and SAVE
+    struct slice end;          // of the shard
     // Bytes of the store's files.
     uint64_t versions_size;
     uint64_t effects_size;

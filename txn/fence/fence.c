@@ -102,6 +102,7 @@ enum round {
     ROUND_FLOOR,
     ROUND_BROADCAST,
     ROUND_ALERT,
+    ROUND_HOLD,
 };
 
 static const struct {
@@ -115,6 +116,7 @@ static const struct {
     [FENCE_FLOOR] = {ROUND_CLOCKS, ROUND_FLOOR},
     [FENCE_BROADCAST] = {ROUND_BROADCAST, ROUND_BROADCAST},
     [FENCE_ALERT] = {ROUND_ALERT, ROUND_ALERT},
+    [FENCE_HOLD] = {ROUND_HOLD, ROUND_HOLD},
 };
 
 // The range of one shard, as the map had it when the job began.
@@ -205,6 +207,9 @@ static void encode_order(const struct fence_job *self, struct codec_writer *w) {
     case ROUND_ALERT:
         command_retain_encode(w, &self->config.alert);
         return;
+    case ROUND_HOLD:
+        command_retain_encode(w, &self->config.hold);
+        return;
     case ROUND_RAISE_FIRST:
     case ROUND_RAISE_ALL:
         order.action = COMMAND_FENCE_RAISE;
@@ -260,6 +265,14 @@ static void begin_round(struct fence_job *self, enum round round) {
 
 // ROUND_CLOCKS releases nothing, so a pin that it finds fails the job with all others intact.
 static void check_pins(struct fence_job *self, const struct command_held *held) {
+    const bool is_followed = held->hold.is_exact && command_hold_is_active(&held->hold);
+    if (is_followed && !self->config.overrides_followers) {
+        (void)err_set(&self->result.err, STATUS_FAILED_PRECONDITION,
+                      "a backup, ledger or feed holds history that must be discarded; see `pin "
+                      "list`, `backup stop` and `pin release`");
+        return;
+    }
+    self->result.followed |= is_followed;
     for (uint32_t i = 0; i < held->pin_count; i++) {
         const struct command_pin *pin = &held->pins[i];
         const bool follows = command_pin_follows(pin);
@@ -281,7 +294,7 @@ static void check_obstacles(struct fence_job *self, const struct command_held *h
     const uint32_t holder = held->fence.restore.id;
     struct err *err = &self->result.err;
     if (config->goal == FENCE_LOOK || config->goal == FENCE_BROADCAST ||
-        config->goal == FENCE_ALERT) {
+        config->goal == FENCE_ALERT || config->goal == FENCE_HOLD) {
         return;
     }
     const bool floors = config->goal == FENCE_FLOOR;

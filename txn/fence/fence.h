@@ -18,6 +18,7 @@ enum fence_goal {
     FENCE_FLOOR,
     FENCE_BROADCAST,  // sends `order` as it is, and skips the shards that do not answer
     FENCE_ALERT,      // sends `alert` to the first shard
+    FENCE_HOLD,       // sends `hold` to all shards
 };
 
 struct fence_config {
@@ -31,6 +32,7 @@ struct fence_config {
     // FLOOR releases the pins of `backup follow` instead of failing. CLUSTER_VERSION_SWAP_BACKUPS.
     bool overrides_followers;
     struct command_retain alert;
+    struct command_retain hold;
     uint32_t random;  // tells concurrent new runs apart
     uint64_t deadline_ns;
     // Asks for the next fence_step, which must not be called from within.

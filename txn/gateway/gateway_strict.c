@@ -336,7 +336,7 @@ static bool pins_history(const struct router_call *call) {
     struct command_retain retain;
     return call->kind == COMMAND_RETAIN &&
            command_retain_decode(call->payload, &retain) == STATUS_OK &&
-           retain.action == COMMAND_RETAIN_PIN;
+           (retain.action == COMMAND_RETAIN_PIN || retain.action == COMMAND_RETAIN_CLAIM);
 }
 
 static bool only_publishes(const struct router_call *call) {

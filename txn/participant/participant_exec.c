@@ -197,9 +197,10 @@ static bool needs_confirmed_time(const struct participant_exec *self) {
     const struct slice start = bytes_slice(replica_descriptor(replica)->start);
     if (shard_key_is_in_home(start)) { return false; }
     struct command_retain retain;
-    const bool pins = self->kind == COMMAND_RETAIN &&
-                      command_retain_decode(self->payload, &retain) == STATUS_OK &&
-                      retain.action == COMMAND_RETAIN_PIN;
+    const bool pins =
+        self->kind == COMMAND_RETAIN &&
+        command_retain_decode(self->payload, &retain) == STATUS_OK &&
+        (retain.action == COMMAND_RETAIN_PIN || command_retain_sets_follower(&retain));
     return pins || self->kind == COMMAND_COMMIT || self->kind == COMMAND_PREPARE;
 }
 

@@ -39,6 +39,14 @@ static const struct catalog_keyspace *keyspace_of(const struct node_purge *self,
     return NULL;
 }
 
+static enum status wait_for_pin(struct err *err, uint64_t id, struct slice owner,
+                                const struct catalog_keyspace *keyspace) {
+    return err_set(err, STATUS_UNAVAILABLE,
+                   "pin %016" PRIx64 " (%.*s) keeps the history of %s; let its owner catch up, or "
+                   "use `lightcone pin release`",
+                   id, (int)owner.size, (const char *)owner.data, keyspace->name);
+}
+
 static enum status raise_threshold(struct node_core *core, struct replica *replica,
                                    const struct catalog_keyspace *keyspace, struct hlc_ts want,
                                    struct err *err) {
@@ -50,11 +58,12 @@ static enum status raise_threshold(struct node_core *core, struct replica *repli
     for (uint32_t i = 0; i < held->pin_count; i++) {
         const struct command_pin *pin = &held->pins[i];
         if (hlc_before(pin->at, want) && hlc_wall_us(pin->until) >= node_host_wall_us(core)) {
-            return err_set(err, STATUS_UNAVAILABLE,
-                           "pin %016" PRIx64 " (%s) keeps the history of %s; let its owner catch "
-                           "up, or use `lightcone pin release`",
-                           pin->id, pin->owner, keyspace->name);
+            return wait_for_pin(err, pin->id, slice_from_string(pin->owner), keyspace);
         }
+    }
+    for (uint32_t i = 0; i < held->followers.count; i++) {
+        const struct command_follower *it = &held->followers.items[i].follower;
+        if (hlc_before(it->at, want)) { return wait_for_pin(err, it->id, it->owner, keyspace); }
     }
     if (held->fence.raised && hlc_before(held->fence.since, want)) {
         return wait_for(err, id, "is being restored; finish or abort the restore");

@@ -179,6 +179,7 @@ def admin(side: Side, method: str) -> str:
         "ShardSplit": {"shard": 17, "key": b"x"},
         "ShardMerge": {"shard": 24, "right": 25},
         "ShardRetain": {"keyspace_id": side.shop},
+        "FollowerSet": {"keyspace_id": side.shop, "pin": {"id": 1, "follower": {}}, "ttl_ms": 1, "claim": True},
         "ShardTransferLeader": {"shard": 16, "target_node": 2},
         "TxnWhy": {"txn_id": generated_id()},
         "TxnTrace": {"txn_id": generated_id()},

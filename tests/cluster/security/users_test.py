@@ -183,7 +183,7 @@ ROWS = [
         "ClusterInit", "ClusterUpgrade", "NodeChange", "KeyspaceCreate", "KeyspaceAlter", "KeyspaceDelete", "KeyspaceRestore", "KeyspaceErase",
         "TopicCreate", "TopicAlter", "ShardPlace", "ShardCancel", "ShardSplit", "ShardMerge", "ShardTransferLeader",
         "GrantAdd", "GrantRemove", "TokenCreate", "CertRevoke", "JobChange",
-        "TopicDelete", "KeyspaceFence", "TokenRevoke", "NodeTrustClock", "NodePurge",
+        "TopicDelete", "KeyspaceFence", "FollowerSet", "TokenRevoke", "NodeTrustClock", "NodePurge",
         "DevBlock", "DevClock")),
 ]
 

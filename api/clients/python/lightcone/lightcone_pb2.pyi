@@ -756,6 +756,50 @@ class FenceInterval(_message.Message):
     before: int
     def __init__(self, after: _Optional[int] = ..., before: _Optional[int] = ...) -> None: ...
 
+class Follower(_message.Message):
+    __slots__ = ["end", "fence", "start", "state"]
+    END_FIELD_NUMBER: _ClassVar[int]
+    FENCE_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    end: bytes
+    fence: int
+    start: bytes
+    state: bytes
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., fence: _Optional[int] = ..., state: _Optional[bytes] = ...) -> None: ...
+
+class FollowerSetRequest(_message.Message):
+    __slots__ = ["claim", "keyspace_id", "lease_ms", "pin", "previous", "process", "resume", "ttl_ms", "until_min"]
+    CLAIM_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    LEASE_MS_FIELD_NUMBER: _ClassVar[int]
+    PIN_FIELD_NUMBER: _ClassVar[int]
+    PREVIOUS_FIELD_NUMBER: _ClassVar[int]
+    PROCESS_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_MIN_FIELD_NUMBER: _ClassVar[int]
+    claim: bool
+    keyspace_id: int
+    lease_ms: int
+    pin: Pin
+    previous: int
+    process: int
+    resume: bool
+    ttl_ms: int
+    until_min: int
+    def __init__(self, keyspace_id: _Optional[int] = ..., pin: _Optional[_Union[Pin, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., claim: bool = ..., resume: bool = ..., until_min: _Optional[int] = ..., process: _Optional[int] = ..., lease_ms: _Optional[int] = ..., previous: _Optional[int] = ...) -> None: ...
+
+class FollowerSetResponse(_message.Message):
+    __slots__ = ["fences", "pin", "timestamp"]
+    FENCES_FIELD_NUMBER: _ClassVar[int]
+    PIN_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    fences: _containers.RepeatedCompositeFieldContainer[FenceInterval]
+    pin: Pin
+    timestamp: int
+    def __init__(self, pin: _Optional[_Union[Pin, _Mapping]] = ..., timestamp: _Optional[int] = ..., fences: _Optional[_Iterable[_Union[FenceInterval, _Mapping]]] = ...) -> None: ...
+
 class Grant(_message.Message):
     __slots__ = ["at", "by", "id", "keyspace", "keyspace_deleted", "keyspace_id", "prefix", "role", "user"]
     AT_FIELD_NUMBER: _ClassVar[int]
@@ -1987,18 +2031,20 @@ class PeerLink(_message.Message):
     def __init__(self, node: _Optional[int] = ..., connected: bool = ..., support_remaining_ms: _Optional[int] = ..., round_trip_us: _Optional[int] = ..., wall_offset_us: _Optional[int] = ..., blocked: bool = ..., distance_us: _Optional[int] = ..., support_duration_ms: _Optional[int] = ...) -> None: ...
 
 class Pin(_message.Message):
-    __slots__ = ["at", "effects", "id", "owner", "until"]
+    __slots__ = ["at", "effects", "follower", "id", "owner", "until"]
     AT_FIELD_NUMBER: _ClassVar[int]
     EFFECTS_FIELD_NUMBER: _ClassVar[int]
+    FOLLOWER_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
     UNTIL_FIELD_NUMBER: _ClassVar[int]
     at: int
     effects: bool
+    follower: Follower
     id: int
     owner: str
     until: int
-    def __init__(self, id: _Optional[int] = ..., at: _Optional[int] = ..., until: _Optional[int] = ..., owner: _Optional[str] = ..., effects: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., at: _Optional[int] = ..., until: _Optional[int] = ..., owner: _Optional[str] = ..., effects: bool = ..., follower: _Optional[_Union[Follower, _Mapping]] = ...) -> None: ...
 
 class Policy(_message.Message):
     __slots__ = ["leaders", "max_read_age_ms", "no_max_read_age", "read_regions", "regions", "survive", "voters"]

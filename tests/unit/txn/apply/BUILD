@@ -97,6 +97,12 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "apply_follower_test",
+    srcs = ["apply_follower_test.c"],
+    deps = [":apply_fixture"],
+)
+
+lightcone_cc_test(
     name = "apply_defer_test",
     srcs = ["apply_defer_test.c"],
     deps = [

@@ -346,17 +346,27 @@ static void send_in_place(void) {
     other.machine->ingest_end(other.machine->ctx, ONE, f.index[0], SLICE_LITERAL("base"));
 }
 
+static enum status claim(uint64_t id) {
+    return order(&f, (struct command_retain){COMMAND_RETAIN_CLAIM, f.clock, id, HOUR_US,
+                                             .follower = {id, .at = f.clock}});
+}
+
 static void test_a_snapshot_has_what_counts_and_the_frontier(void **state) {
     (void)state;
     (void)run(&f, OPS(PUT("a", "1"), PUT("b", "1")));
     (void)frontier(&f, run(&f, OPS(PUT("a", "2"), DELETE("b"))));
     assert_int_equal(pin(1, 0), STATUS_OK);
+    assert_int_equal(claim(2), STATUS_OK);
     send_in_place();
+    fixture_flush(&other);
+    crash(&other);
     assert_int_equal(versions(&other), 1);
     assert_int_equal(digest(&other), digest(&f));
     // Beside the state, with a crash before the stage is moved.
     assert_int_equal(order(&f, (struct command_retain){COMMAND_RETAIN_UNPIN, .id = 1}), STATUS_OK);
+    assert_int_equal(order(&f, (struct command_retain){COMMAND_RETAIN_UNPIN, .id = 2}), STATUS_OK);
     (void)frontier(&f, run(&f, OPS(PUT("a", "3"))));
+    assert_int_equal(claim(3), STATUS_OK);
     assert_true(other.machine->stage_begin(other.machine->ctx, ONE, NULL));
     send_chunks(1000);
     assert_true(other.machine->stage_seal(other.machine->ctx, ONE, NULL, f.index[0],
