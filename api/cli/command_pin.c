@@ -129,7 +129,8 @@ const struct cli_command commands_pin_list = {
     .details =
         "A pin retains old versions beyond the retention period. A backup creates a pin and "
         "releases it on completion. An interrupted backup keeps its pin for a day so that it can "
-        "be resumed.",
+        "be resumed. A continuous backup, ledger or feed has one pin, which the first shard stores "
+        "for the whole keyspace.",
     .examples = "  lightcone pin list users\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -23,7 +23,7 @@ from cluster import LIGHTCONE, Cluster, wait  # noqa: E402
 from stubs import pb  # noqa: E402
 
 COMMIT_SIZE = 100
-LAG_GOAL_S, MEMORY_GOAL_MIB = 2, 256
+LAG_GOAL_S, MEMORY_GOAL_MIB = 0.2, 256
 lags: dict[str, float] = {}
 has_begun = threading.Event()
 
@@ -61,11 +61,14 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rate", type=int, default=10000, help="changes per second")
     parser.add_argument("--seconds", type=int, default=30)
+    parser.add_argument("--shards", type=int, default=4, help="of which the load writes to four")
     options = parser.parse_args()
     commits = options.rate * options.seconds // COMMIT_SIZE
     with Cluster() as cluster, http.server.ThreadingHTTPServer(("127.0.0.1", 0), Receiver) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        cluster.found().create("bench", 4, splits=[b"1", b"2", b"3"])
+        idle = [b"z%05d" % number for number in range(options.shards - 4)]
+        cluster.found().create("bench", options.shards, splits=[b"1", b"2", b"3", *idle])
+        cluster.wait_until_whole(300)
         secret = pathlib.Path(cluster.directory.name) / "secret"
         secret.write_bytes(base64.b64encode(os.urandom(32)))
         words = f"--quiet feed send bench bench --after now --webhook http://127.0.0.1:{server.server_port} --secret-file".split()

@@ -111,6 +111,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "followers_test",
+    data = VERSIONS,
+    tags = ["full"],
+)
+
+cluster_test(
     name = "merge_test",
     data = VERSIONS,
     tags = ["full"],

@@ -13,5 +13,6 @@ lightcone_cc_library(
         "//api/client",
         "//dataplane/base",
         "//dataplane/shard",
+        "//txn/command",
     ],
 )

@@ -21,6 +21,7 @@
 #include <string.h>
 
 enum { LINGER_MS = 50, RESOLVED_MS = 1000, SAVE_MS = 2000, TICK_MS = 50 };
+enum { LEASE_MS = 3 * SAVE_MS, CLAIM_PAUSE_MS = 500 };
 
 struct feed {
     struct cli *cli;
@@ -29,8 +30,9 @@ struct feed {
     const char *fence;              // LIGHTCONE_FENCE; NULL = none
     const char *skip;               // event IDs; may be NULL
     struct feed_position position;  // what is delivered
+    struct feed_record record;
     struct wait next_save;
-    uint64_t saved;       // the position that all shards have
+    uint64_t saved;       // the position that the cluster has
     uint64_t announced;   // the last resolved timestamp that was sent
     uint64_t cluster_id;  // a hash
     uint64_t progress;    // counts events
@@ -62,14 +64,34 @@ static void note_saved(struct feed *self) {
     runner_report_position(self->saved);
 }
 
+// Only time tells a sender that was killed from one that is running.
+static enum status claim_when_free(struct feed *self, struct err *err) {
+    const struct wait patience = wait_start(LEASE_MS + SAVE_MS, 0);
+    enum status st = STATUS_OK;
+    while ((st = feed__claim(&self->record, &self->position, err)) == STATUS_ALREADY_EXISTS &&
+           !interrupt_came()) {
+        if (wait_is_over(&patience)) {
+            return err_set(err, st,
+                           "another sender is running feed %.40s: stop it, or use a new name",
+                           self->name);
+        }
+        wait_pause(CLAIM_PAUSE_MS);
+    }
+    return st;
+}
+
 static bool claim(struct feed *self) {
     struct err err = {0};
     enum status st = STATUS_OK;
+    uint8_t random[LC_TXN_ID_SIZE];
+    lc_txn_id_make(random);
+    feed__record_init(&self->record, self->cli->session, self->name, buf_slice(&self->range.start),
+                      buf_slice(&self->range.end));
+    self->record.follower.process = hash64(slice_make(random, sizeof(random)), 0) | 1;
+    self->record.lease_ms = LEASE_MS;
     do {
         st = feed_identify_cluster(self->cli->session, &self->cluster_id, &err);
-        if (st == STATUS_OK) {
-            st = feed__claim(self->cli->session, self->name, &self->position, &err);
-        }
+        if (st == STATUS_OK) { st = claim_when_free(self, &err); }
     } while (retries(self, st, &err));
     if (st != STATUS_OK) { return false; }
     char time[TEXT_SIZE];
@@ -89,7 +111,7 @@ static bool save_if_due(struct feed *self) {
     struct err err = {0};
     enum status st = STATUS_OK;
     do {
-        st = feed__advance(self->cli->session, self->name, self->position, &err);
+        st = feed__advance(&self->record, &self->position, &err);
     } while (retries(self, st, &err));
     if (st != STATUS_OK) { return false; }
     // Otherwise a success would hide a stalled watch.
@@ -100,7 +122,7 @@ static bool save_if_due(struct feed *self) {
 
 // --- Sending
 
-// Saving renews the pin, and stops a sender that was replaced.
+// Saving renews the record, and stops a sender that was replaced.
 static bool idle(struct feed *self, uint32_t ms) {
     const struct wait pause = wait_start(ms, 0);
     while (!interrupt_came() && save_if_due(self)) {
@@ -190,7 +212,11 @@ static enum status add_rows(struct feed *self, struct buf *start, struct err *er
     while (st == STATUS_OK && (st = lc_scan_next(scan, &row, err)) == STATUS_OK && row != NULL) {
         buf_reset(start);
         text_add(start, row->key);
-        if (!add_change(self, "row", &(struct lc_change){.row = *row})) { st = STATUS_CANCELLED; }
+        if (!add_change(self, "row", &(struct lc_change){.row = *row})) {
+            st = STATUS_CANCELLED;
+        } else if (self->batch.count == 0) {
+            feed__set_cursor(&self->position, row->key);
+        }
     }
     lc_scan_close(scan);
     return st;
@@ -201,12 +227,14 @@ static bool scan(struct feed *self) {
     enum status st = STATUS_OK;
     struct buf start;
     buf_init(&start, TEXT_BUF_MAX);
-    text_add(&start, buf_slice(&self->range.start));
+    const struct slice first = buf_slice(&self->range.start);
+    const struct slice cursor = slice_make(self->position.cursor, self->position.cursor_size);
+    text_add(&start, slice_compare(cursor, first) > 0 ? cursor : first);
     // No row exists at 1, and a restored keyspace refuses to be read there.
     while (self->position.at > 1 && retries(self, st = add_rows(self, &start, &err), &err)) {}
     buf_deinit(&start);
     if (st != STATUS_OK || !flush(self)) { return false; }
-    self->position.phase = FEED_STREAMING;
+    self->position = (struct feed_position){FEED_STREAMING, .at = self->position.at};
     self->next_save = wait_start(0, 0);
     return save_if_due(self);
 }
@@ -257,16 +285,18 @@ static enum status follow(struct feed *self, struct err *err) {
 
 static void send_all(struct feed *self) {
     struct err err = {0};
-    if (!claim(self)) { return; }
     // A former sender starts records until its next save, and none may follow ours.
     if (self->fence != NULL && sends_records(self) && !idle(self, 2 * SAVE_MS)) { return; }
     if (self->position.phase == FEED_SCANNING && !scan(self)) { return; }
     if (!announce(self)) { return; }
     while (retries(self, follow(self, &err), &err)) {}
-    // This only spares the receiver duplicates, so a failure does not matter.
-    if (self->err.status == STATUS_OK && self->cluster.failures == 0) {
-        (void)!feed__advance(self->cli->session, self->name, self->position, &err);
-    }
+}
+
+// This only spares the receiver duplicates, and the next sender a wait, so it may fail.
+static void hand_over(struct feed *self) {
+    if (self->err.status != STATUS_OK || self->cluster.failures > 0) { return; }
+    self->record.lease_ms = 0;
+    (void)!feed__advance(&self->record, &self->position, &(struct err){0});
 }
 
 static enum cli_exit report(struct feed *self) {
@@ -307,7 +337,6 @@ static enum cli_exit read_options(struct feed *self) {
     struct cli *cli = self->cli;
     struct feed_position *position = &self->position;
     self->fence = getenv("LIGHTCONE_FENCE");
-    position->fence = self->fence != NULL ? strtoull(self->fence, NULL, 10) : 0;
     position->phase = args_flag(&cli->args, "scan") ? FEED_SCANNING : FEED_STREAMING;
     self->skip = args_text(&cli->args, "skip");
     const enum cli_exit skip_exit = feed_check_skip(cli);
@@ -333,7 +362,10 @@ static enum cli_exit run(struct cli *cli) {
     if (exit == CLI_OK) { exit = session_connect(cli, &how); }
     if (exit == CLI_OK) {
         interrupt_catch();
-        send_all(self);
+        if (claim(self)) {
+            send_all(self);
+            hand_over(self);
+        }
         if (self->err.status == STATUS_WRONG_CLUSTER && self->progress > 0 &&
             feed_mark_reset(cli, self->cluster_id, how.keyspace, self->name)) {
             (void)err_set(&self->err, STATUS_SNAPSHOT_TOO_OLD, FEED_RESET_TEXT);
@@ -373,8 +405,8 @@ const struct cli_command commands_feed_send = {
     .details =
         "Runs until interrupted. Each change is sent at least once and in order per key, in "
         "the JSON of `watch`. A change that the receiver refuses stalls the feed, unless you "
-        "--skip it. A pin stores the position under NAME, and keeps it for seven days after "
-        "the feed stops.",
+        "--skip it. The cluster stores the range and the position under NAME, and keeps them for "
+        "seven days after the feed stops. One sender runs a feed at a time.",
     .examples = "  lightcone feed send shop search --kafka broker:9092/shop --after now --scan\n"
                 "  lightcone feed send shop search --kafka broker:9092/shop   # resume\n",
     .operand_min = 2,

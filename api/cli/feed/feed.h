@@ -13,10 +13,11 @@
 
 // Returns the id of the pin that holds the feed's position.
 uint64_t feed_pin_id(const char *name);
-// Pins the session's keyspace at `at`, which is not 0. With `scans`, the feed begins with the rows
-// as of then. Safe to retry. After a failure, some shards may have the pin.
-NODISCARD enum status feed_reserve(const struct session *session, const char *name, uint64_t at,
-                                   bool scans, struct err *err);
+// Gives a new feed the position `at`, which is not 0. With `scans`, it begins with the rows as of
+// then. Safe to retry. After a failure, the position may be stored.
+NODISCARD enum status feed_reserve(const struct session *session, const char *name,
+                                   struct slice start, struct slice end, uint64_t at, bool scans,
+                                   struct err *err);
 // Checks the syntax of the option --skip.
 NODISCARD enum cli_exit feed_check_skip(struct cli *cli);
 // Returns a hash of the cluster's ID.

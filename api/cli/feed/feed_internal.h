@@ -8,27 +8,43 @@
 
 #include "api/cli/base/wait.h"
 #include "api/cli/feed/feed.h"
+#include "api/cli/session/follower.h"
 #include "api/cli/sink/sink.h"
+#include "txn/command/command_follower.h"
 
 // --- The position
 
-// In the order of a feed's life. Pins store the numbers.
+// In the order of a feed's life. The cluster stores the numbers.
 enum feed_phase { FEED_MISSING, FEED_SCANNING, FEED_STREAMING, FEED_RESET };
 #define FEED_RESET_TEXT "all nodes were reset to older files, which may have undone sent changes"
 
 struct feed_position {
     enum feed_phase phase;
-    uint64_t at;     // the snapshot of the scan, or the timestamp up to which all is delivered
-    uint64_t fence;  // of the sender; 0 = none
+    uint64_t at;  // the snapshot of the scan, or the timestamp up to which all is delivered
+    // The scan has delivered the rows before this key.
+    size_t cursor_size;
+    uint8_t cursor[COMMAND_FOLLOWER_STATE_SIZE_MAX - 1];
 };
+// A long key is cut, which only makes the scan resume earlier.
+void feed__set_cursor(struct feed_position *self, struct slice key);
 
-// Replaces *position with the stored one, if there is any, and stores it with the caller's fence.
-// SNAPSHOT_TOO_OLD: the position is lost. FAILED_PRECONDITION: a later sender has taken over.
-NODISCARD enum status feed__claim(const struct session *session, const char *name,
-                                  struct feed_position *position, struct err *err);
-// Renews the pin, and moves it forward to the position. Fails as feed__claim does.
-NODISCARD enum status feed__advance(const struct session *session, const char *name,
-                                    struct feed_position position, struct err *err);
+struct feed_record {
+    struct follower_record follower;
+    const char *name;
+    uint32_t lease_ms;  // of the next claim or save
+    uint64_t saved;     // private: the position in the cluster
+};
+void feed__record_init(struct feed_record *self, const struct session *session, const char *name,
+                       struct slice start, struct slice end);
+
+// Stores *position, or replaces it with the stored one if there is any. SNAPSHOT_TOO_OLD: that is
+// lost. FAILED_PRECONDITION: it has another range, or a later sender has taken over.
+// ALREADY_EXISTS: another sender has the lease.
+NODISCARD enum status feed__claim(struct feed_record *self, struct feed_position *position,
+                                  struct err *err);
+// Renews the record, and moves it forward to the position. Fails as feed__claim does.
+NODISCARD enum status feed__advance(struct feed_record *self, const struct feed_position *position,
+                                    struct err *err);
 NODISCARD enum status feed__store_reset(const struct session *session, const char *name,
                                         struct err *err);
 

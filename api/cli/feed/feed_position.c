@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// The pin's owner text ends in "NAME PHASE POSITION FENCE". The pin's own timestamp is not trusted,
-// because a merge with a shard that lacks the pin can raise it.
+// A feed's state is one byte for its phase. During a scan, the start of the next key follows.
+#include "api/cli/base/text.h"
 #include "api/cli/feed/feed_internal.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
-#include "api/cli/session/retain.h"
+#include "api/cli/session/range.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
 
@@ -12,21 +12,47 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { TTL_MS = 7 * 24 * 3600 * 1000, OWNER_SIZE = 96, NAME_SHOWN = 36 };
+enum { NAME_SHOWN = 36 };
 
 struct stored {
     uint64_t id;
     struct feed_position position;  // the newest of any shard
-    uint64_t gc;                    // the highest threshold
+    uint64_t fence;
+    uint64_t gc;  // the highest threshold
 };
 
 uint64_t feed_pin_id(const char *name) {
     return hash64(slice_from_string(name), hash64(SLICE_LITERAL("feed"), 0)) | 1;
 }
 
-static struct feed_position later(struct feed_position a, struct feed_position b) {
-    return (struct feed_position){a.phase > b.phase ? a.phase : b.phase, max_u64(a.at, b.at),
-                                  max_u64(a.fence, b.fence)};
+void feed__record_init(struct feed_record *self, const struct session *session, const char *name,
+                       struct slice start, struct slice end) {
+    *self = (struct feed_record){{session, feed_pin_id(name), start, .end = end}, .name = name};
+}
+
+void feed__set_cursor(struct feed_position *self, struct slice key) {
+    self->cursor_size = min_u64(key.size, sizeof(self->cursor));
+    if (key.size > 0) { memcpy(self->cursor, key.data, self->cursor_size); }
+}
+
+// --- Reading
+
+static void note_record(struct stored *self, const Lightcone__V1__Pin *pin) {
+    const ProtobufCBinaryData state = pin->follower->state;
+    self->position = (struct feed_position){.at = pin->at};
+    self->fence = pin->follower->fence;
+    if (state.len == 0) { return; }
+    self->position.phase = (enum feed_phase)state.data[0];
+    feed__set_cursor(&self->position, slice_make(state.data + 1, state.len - 1));
+}
+
+// Below cluster version 14, the owner ends in "NAME PHASE POSITION FENCE". The pin's own timestamp
+// is not trusted, because a merge with a shard that lacks the pin can raise it.
+static void note_pin(struct stored *self, const Lightcone__V1__Pin *pin) {
+    char *next = strchrnul(pin->owner + strlen(FEED_PIN_OWNER), ' ');
+    self->position.phase = (enum feed_phase)max_u64(self->position.phase, strtoul(next, &next, 16));
+    self->position.at = max_u64(self->position.at, strtoull(next, &next, 16));
+    self->fence = max_u64(self->fence, strtoull(next, &next, 16));
 }
 
 static void note_shard(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
@@ -35,24 +61,20 @@ static void note_shard(void *ctx, const Lightcone__V1__ShardRetainResponse *shar
     for (size_t i = 0; i < shard->n_pins; i++) {
         const Lightcone__V1__Pin *pin = shard->pins[i];
         if (pin->id != self->id || strstr(pin->owner, FEED_PIN_OWNER) != pin->owner) { continue; }
-        char *next = strchrnul(pin->owner + strlen(FEED_PIN_OWNER), ' ');
-        struct feed_position position = {.phase = (enum feed_phase)strtoul(next, &next, 16)};
-        position.at = strtoull(next, &next, 16);
-        position.fence = strtoull(next, &next, 16);
-        self->position = later(self->position, position);
+        (pin->follower != NULL ? note_record : note_pin)(self, pin);
     }
 }
 
-static enum status load(const struct session *session, uint64_t fence, struct stored *stored,
-                        struct err *err) {
-    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    request.keyspace_id = session->keyspace;
-    const enum status st = retain_walk(session, request, note_shard, stored, err);
-    if (st != STATUS_OK || fence == 0 || fence >= stored->position.fence) { return st; }
+static enum status load(const struct feed_record *self, struct stored *out, struct err *err) {
+    const uint64_t fence = follower_fence();
+    *out = (struct stored){.id = self->follower.id};
+    const enum status st =
+        retain_find(self->follower.session, out->id, false, note_shard, out, err);
+    if (st != STATUS_OK || fence == 0 || fence >= out->fence) { return st; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "another sender has taken over: its fence is %" PRIu64
                    ", and LIGHTCONE_FENCE is %" PRIu64,
-                   stored->position.fence, fence);
+                   out->fence, fence);
 }
 
 static enum status check_history(const struct session *session, const struct stored *stored,
@@ -87,25 +109,58 @@ static enum status check_history(const struct session *session, const struct sto
     return STATUS_OK;
 }
 
-static enum status store(const struct session *session, const char *name,
-                         struct feed_position position, bool must_exist, struct err *err) {
-    char owner[OWNER_SIZE];
-    Lightcone__V1__Pin pin = LIGHTCONE__V1__PIN__INIT;
-    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    (void)snprintf(owner, sizeof(owner), FEED_PIN_OWNER "%.*s %x %" PRIx64 " %" PRIx64, NAME_SHOWN,
-                   name, position.phase, position.at, position.fence);
-    pin.id = feed_pin_id(name);
-    pin.at = position.at;
-    pin.owner = owner;
-    request.keyspace_id = session->keyspace;
-    request.pin = &pin;
-    request.ttl_ms = TTL_MS;
-    request.until_min = must_exist;
-    const enum status st = retain_walk(session, request, NULL, NULL, err);
-    if (st != STATUS_SNAPSHOT_TOO_OLD) { return st; }
-    return err_set(err, st, "%s",
+// --- Writing
+
+// Completes `how` from the position. The texts belong to the arena.
+static struct follower_position describe(const struct feed_record *self,
+                                         const struct feed_position *position, uint64_t fence,
+                                         struct follower_position how) {
+    uint8_t *state = arena_alloc(1, 1 + position->cursor_size);
+    state[0] = (uint8_t)position->phase;
+    memcpy(state + 1, position->cursor, position->cursor_size);
+    how.at = position->at;
+    how.state = slice_make(state, 1 + position->cursor_size);
+    how.owner = arena_format(FEED_PIN_OWNER "%.*s", NAME_SHOWN, self->name);
+    how.pin_owner = arena_format("%s %x %" PRIx64 " %" PRIx64, how.owner, position->phase,
+                                 position->at, max_u64(fence, follower_fence()));
+    how.lease_ms = self->lease_ms;
+    return how;
+}
+
+static enum status explain(const struct feed_record *self, bool must_exist, struct err *err) {
+    if (err->status == STATUS_INVALID_ARGUMENT && strstr(err->message, "another range") != NULL) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "feed %.40s follows another range of keys: repeat its --prefix, --start and "
+                       "--end, or use a new name with `--after now --scan`",
+                       self->name);
+    }
+    if (err->status == STATUS_FAILED_PRECONDITION && self->follower.is_claimed) {
+        return err_set(err, err->status, "another sender has taken over feed %.40s", self->name);
+    }
+    if (err->status != STATUS_SNAPSHOT_TOO_OLD || strstr(err->message, "recovery") != NULL) {
+        return err->status;
+    }
+    return err_set(err, err->status, "%s",
                    must_exist ? "its pin expired or was released"
                               : "the keyspace has no snapshot at that time");
+}
+
+// Leaves the position that the cluster has in *stored.
+static enum status claim(struct feed_record *self, struct stored *stored, bool must_exist,
+                         struct err *err) {
+    ARENA_SCOPE;
+    const struct follower_position position =
+        describe(self, &stored->position, stored->fence,
+                 (struct follower_position){.until_min = must_exist, .resumes = true});
+    struct stored claimed = {.id = stored->id};
+    if (follower_claim(&self->follower, &position, note_shard, &claimed, err) != STATUS_OK) {
+        return explain(self, must_exist, err);
+    }
+    if (self->follower.is_claimed) { *stored = claimed; }
+    self->saved = stored->position.at;
+    return stored->position.phase == FEED_RESET
+               ? err_set(err, STATUS_SNAPSHOT_TOO_OLD, FEED_RESET_TEXT)
+               : STATUS_OK;
 }
 
 static enum status check_name(const char *name, struct err *err) {
@@ -118,45 +173,98 @@ static enum status check_name(const char *name, struct err *err) {
                               "a feed's name must be printable ASCII without spaces");
 }
 
-enum status feed__claim(const struct session *session, const char *name,
-                        struct feed_position *position, struct err *err) {
-    struct stored stored = {.id = feed_pin_id(name)};
-    enum status st = check_name(name, err);
-    if (st == STATUS_OK) { st = load(session, position->fence, &stored, err); }
+enum status feed__claim(struct feed_record *self, struct feed_position *position, struct err *err) {
+    struct stored stored;
+    enum status st = check_name(self->name, err);
+    if (st == STATUS_OK) { st = load(self, &stored, err); }
     if (st != STATUS_OK) { return st; }
     const bool is_new = stored.position.phase == FEED_MISSING;
-    if (!is_new) {
-        position->phase = stored.position.phase;
-        position->at = stored.position.at;
-    } else if (position->at == 0) {
+    if (is_new && position->at == 0) {
         return err_set(err, STATUS_NOT_FOUND,
                        "feed %.40s has no position: it is new, or its pin expired or was released, "
                        "or the keyspace was replaced; pass `--after now` or create a new job, with "
                        "--scan for the current rows",
-                       name);
+                       self->name);
     }
-    stored.position = later(stored.position, *position);
-    st = check_history(session, &stored, is_new, err);
-    return st == STATUS_OK ? store(session, name, stored.position, false, err) : st;
+    if (is_new) { stored.position = *position; }
+    st = check_history(self->follower.session, &stored, is_new, err);
+    if (st == STATUS_OK) { st = claim(self, &stored, false, err); }
+    if (st == STATUS_OK) { *position = stored.position; }
+    return st;
 }
 
-enum status feed__advance(const struct session *session, const char *name,
-                          struct feed_position position, struct err *err) {
-    struct stored stored = {.id = feed_pin_id(name)};
-    enum status st = load(session, position.fence, &stored, err);
-    // The old position is checked, so that the feed cannot pass an unsafe recovery.
+// Pins enforce nothing, so each save repeats the checks. The first after the upgrade migrates them.
+static enum status advance_pins(struct feed_record *self, const struct feed_position *position,
+                                struct err *err) {
+    struct stored stored;
+    enum status st = load(self, &stored, err);
     if (st == STATUS_OK && stored.position.phase != FEED_MISSING) {
-        st = check_history(session, &stored, false, err);
+        st = check_history(self->follower.session, &stored, false, err);
     }
-    return st == STATUS_OK ? store(session, name, later(stored.position, position), true, err) : st;
+    if (st != STATUS_OK) { return st; }
+    stored.position.phase = (enum feed_phase)max_u64(stored.position.phase, position->phase);
+    stored.position.at = max_u64(stored.position.at, position->at);
+    return claim(self, &stored, true, err);
 }
 
-enum status feed_reserve(const struct session *session, const char *name, uint64_t at, bool scans,
-                         struct err *err) {
+enum status feed__advance(struct feed_record *self, const struct feed_position *position,
+                          struct err *err) {
+    ARENA_SCOPE;
+    if (!self->follower.is_claimed) {
+        const enum status st = advance_pins(self, position, err);
+        if (st != STATUS_OK || !self->follower.is_claimed) { return st; }
+    }
+    // A former sender may have moved the pins further than this one has come.
+    const struct follower_position next = describe(
+        self, position, 0,
+        (struct follower_position){.previous = self->saved, .resumes = position->at < self->saved});
+    if (follower_save(&self->follower, &next, NULL, NULL, err) != STATUS_OK) {
+        return explain(self, true, err);
+    }
+    self->saved = max_u64(self->saved, position->at);
+    return STATUS_OK;
+}
+
+enum status feed_reserve(const struct session *session, const char *name, struct slice start,
+                         struct slice end, uint64_t at, bool scans, struct err *err) {
+    struct feed_record record;
     struct feed_position position = {scans ? FEED_SCANNING : FEED_STREAMING, .at = at};
-    return feed__claim(session, name, &position, err);
+    feed__record_init(&record, session, name, start, end);
+    return feed__claim(&record, &position, err);
 }
 
+struct reset {
+    struct stored stored;
+    struct range range;
+};
+
+static void note_range(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
+    struct reset *self = ctx;
+    note_shard(&self->stored, shard);
+    for (size_t i = 0; i < shard->n_pins; i++) {
+        const Lightcone__V1__Follower *it = shard->pins[i]->follower;
+        if (shard->pins[i]->id != self->stored.id || it == NULL) { continue; }
+        text_add(&self->range.start, slice_make(it->start.data, it->start.len));
+        text_add(&self->range.end, slice_make(it->end.data, it->end.len));
+    }
+}
+
+// A feed that the older files lack cannot resume anyway.
 enum status feed__store_reset(const struct session *session, const char *name, struct err *err) {
-    return store(session, name, (struct feed_position){.phase = FEED_RESET}, true, err);
+    ARENA_SCOPE;
+    struct reset found = {.stored = {.id = feed_pin_id(name)}};
+    struct feed_record record;
+    buf_init(&found.range.start, TEXT_BUF_MAX);
+    buf_init(&found.range.end, TEXT_BUF_MAX);
+    enum status st = retain_find(session, found.stored.id, false, note_range, &found, err);
+    if (st == STATUS_OK && found.stored.position.phase != FEED_MISSING) {
+        feed__record_init(&record, session, name, buf_slice(&found.range.start),
+                          buf_slice(&found.range.end));
+        const struct follower_position position =
+            describe(&record, &(struct feed_position){.phase = FEED_RESET}, found.stored.fence,
+                     (struct follower_position){0});
+        st = follower_claim(&record.follower, &position, NULL, NULL, err);
+    }
+    range_deinit(&found.range);
+    return st;
 }

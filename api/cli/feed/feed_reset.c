@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A reset takes the pins back with the data, so the older files cannot show it.
+// A reset takes the position back with the data, so the older files cannot show it.
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/retry.h"
 #include "api/cli/feed/feed_internal.h"

@@ -117,7 +117,10 @@ static void reserve(struct cli *cli, const Lightcone__V1__Job *job) {
         st = job_claim_save(claim, &err);
     }
     if (st == STATUS_OK) {
-        st = feed_reserve(&source, job_feed_name(job), job->created, job->spec->scan, &err);
+        const Lightcone__V1__JobSpec *spec = job->spec;
+        st =
+            feed_reserve(&source, job_feed_name(job), slice_make(spec->start.data, spec->start.len),
+                         slice_make(spec->end.data, spec->end.len), job->created, spec->scan, &err);
     }
     if (st == STATUS_OK) { return; }
     cli_warn_always(cli, "warning: a runner must start the feed within the retention period: %s",

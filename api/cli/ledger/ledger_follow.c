@@ -28,6 +28,7 @@ struct follower {
     const struct ledger_follow *options;
     struct session *session;
     struct ledger_writer writer;
+    struct follower_record record;
     struct err gap;            // unless it is OK, the next attempt takes a snapshot for this reason
     struct retry retry;        // a seal is a success
     struct retry stall;        // of the watch
@@ -80,7 +81,7 @@ static enum status seal(struct follower *self, struct ledger_source source, stru
     st = check_pin(self, err);
     if (st != STATUS_OK) { return st; }
     const bool moves = needs_snapshot(self);
-    st = ledger_pin_set(self->session, writer, moves ? self->resolved : writer->sealed_until, NULL,
+    st = ledger_pin_set(&self->record, writer, moves ? self->resolved : writer->sealed_until, NULL,
                         err);
     // Changes that have arrived are sealed even if the cluster no longer has them.
     if (st == STATUS_OK || st == STATUS_SNAPSHOT_TOO_OLD) {
@@ -91,7 +92,7 @@ static enum status seal(struct follower *self, struct ledger_source source, stru
     self->gap.status = STATUS_OK;
     self->has_sealed = true;
     retry_succeed(&self->retry);
-    st = ledger_pin_set(self->session, writer, writer->sealed_until, NULL, err);
+    st = ledger_pin_set(&self->record, writer, writer->sealed_until, NULL, err);
     report(self);
     return st;
 }
@@ -106,7 +107,7 @@ static enum status add_row(void *writer, const struct lc_row *row, struct err *e
 
 static enum status start(struct follower *self, struct ledger_source source, struct err *err) {
     struct ledger_writer *writer = &self->writer;
-    enum status st = ledger_pin_snapshot(self->session, writer, &source.started_at, err);
+    enum status st = ledger_pin_snapshot(&self->record, writer, &source.started_at, err);
     if (st != STATUS_OK) { return st; }
     self->resolved = source.started_at;
     json_t *members = ledger_source_json(&source);
@@ -140,7 +141,7 @@ static enum status choose_last(struct follower *self, struct err *err) {
     const enum status st = check_pin(self, err);
     if (st != STATUS_OK) { return st; }
     const uint64_t at = self->writer.sealed_until;
-    return history_gone(ledger_pin_set(self->session, &self->writer, at, &self->last, err), err);
+    return history_gone(ledger_pin_set(&self->record, &self->writer, at, &self->last, err), err);
 }
 
 static enum status add_changes(struct follower *self, struct lc_watch *watch, struct err *err) {
@@ -201,8 +202,9 @@ static enum status follow_changes(struct follower *self, bool resumes, struct er
     struct lc_watch *watch = lc_watch_open_with(self->session->client, &options,
                                                 LC_WATCH_EXPIRATIONS | LC_WATCH_ALLOW_DELETED |
                                                     LC_WATCH_WRITERS | LC_WATCH_EARLY);
-    enum status st =
-        history_gone(ledger_pin_set(self->session, &self->writer, options.after, NULL, err), err);
+    uint64_t present = 0;
+    enum status st = history_gone(
+        ledger_pin_set(&self->record, &self->writer, options.after, &present, err), err);
     self->resolved = self->newest = options.after;
     self->last = 0;
     while (st == STATUS_OK && (self->last == 0 || self->writer.sealed_until < self->last)) {
@@ -319,6 +321,7 @@ static bool tries_again(struct follower *self, const struct err *err) {
 enum status ledger_follow(const struct ledger_follow *options, struct err *err) {
     struct follower self = {.options = options,
                             .session = options->cli->session,
+                            .record = {options->cli->session, .id = ledger_pin_id(options->key)},
                             .retry = {.cli = options->cli},
                             .stall = {.cli = options->cli}};
     enum status st = STATUS_OK;

@@ -5,6 +5,7 @@
 
 #include "api/cli/ledger/ledger.h"
 #include "api/cli/session/change_json.h"
+#include "api/cli/session/follower.h"
 #include "api/cli/session/session.h"
 #include "dataplane/shard/shard.h"
 
@@ -19,7 +20,7 @@ NODISCARD enum status ledger_bucket_open(const char *url, const char *config, en
 // Ownership:  the caller releases returned JSON.
 
 // Only pins with a follower's prefix allow shard merges and swaps.
-#define LEDGER_PIN_OWNER SHARD_FOLLOW_PIN_OWNER "ledger "
+#define LEDGER_PIN_OWNER SHARD_FOLLOW_PIN_OWNER "ledger"
 
 struct ledger_target {
     struct ledger_source source;  // without started_at; keyspace_id is 0 if none has the name
@@ -48,13 +49,13 @@ uint64_t ledger_pin_id(const struct ledger_key *key);
 // unless it `starts`.
 NODISCARD enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer,
                                        bool starts, bool *out_is_gone, struct err *err);
-// Pins all shards at `at`, or where their history begins for 0. Unless out_present is NULL, it is
-// raised above all acknowledged commits. SNAPSHOT_TOO_OLD: that history is gone.
-NODISCARD enum status ledger_pin_set(const struct session *session,
+// Retains the history from `at`, or all that is left for 0. With out_present it claims the record,
+// and raises that above all acknowledged commits. SNAPSHOT_TOO_OLD: that history is gone.
+NODISCARD enum status ledger_pin_set(struct follower_record *record,
                                      const struct ledger_writer *writer, uint64_t at,
                                      uint64_t *out_present, struct err *err);
-// Pins all shards, and returns a current timestamp outside any in-place restore.
-NODISCARD enum status ledger_pin_snapshot(const struct session *session,
+// Claims the record, and returns a current timestamp outside any in-place restore.
+NODISCARD enum status ledger_pin_snapshot(struct follower_record *record,
                                           const struct ledger_writer *writer, uint64_t *out_at,
                                           struct err *err);
 

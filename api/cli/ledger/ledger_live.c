@@ -130,7 +130,7 @@ enum status ledger_live_verify(struct ledger_live *live, struct ledger_tree *tre
     if (st != STATUS_OK) { return st; }
     // The id is fixed, so that interrupted runs do not use up the shards' pins.
     const struct backup_pin_spec pin = {ledger_pin_id(key) ^ 4, self.at, PIN_TTL_MS,
-                                        .owner_prefix = LEDGER_PIN_OWNER "verify by "};
+                                        .owner_prefix = LEDGER_PIN_OWNER " verify by "};
     (void)!backup_set_pin(live->session, pin, NULL, NULL, &ignored);
     buf_init(&self.text, TEXT_BUF_MAX);
     self.sort = backup_sort_create(&self.plain, SORT_SIZE);

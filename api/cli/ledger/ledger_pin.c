@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The pin's owner text is "SEEN COUNT ROOT". COUNT and ROOT are the checkpoint, and reveal an old
-// copy of the directory. SEEN also counts unsealed records. Every shard stores it before they are
+// The follower's state is "SEEN COUNT ROOT". COUNT and ROOT are the checkpoint, and reveal an old
+// copy of the directory. SEEN also counts unsealed records. The cluster stores it before they are
 // sealed, so it reveals old copies of the nodes' files. An epoch misses those that were made while
 // it lasted, such as volume snapshots.
 #include "api/cli/backup/live/backup_live.h"
@@ -11,8 +11,6 @@
 #include "dataplane/hlc/hlc.h"
 
 #include <inttypes.h>
-
-enum { TTL_MS = 7 * 24 * 3600 * 1000 };
 
 uint64_t ledger_pin_id(const struct ledger_key *key) {
     return codec_load_u64(key->id.bytes) | 1;
@@ -29,27 +27,34 @@ struct newest {
 static bool shows_gap(const struct ledger_writer *writer, const Lightcone__V1__Pin *pin,
                       uint64_t seen, uint64_t count) {
     // A request from before the last seal can arrive after it, when the shard has all its changes.
-    const uint64_t stored_at = pin->until - hlc_from_wall((uint64_t)TTL_MS * 1000).v;
+    const uint64_t stored_at = pin->until - hlc_from_wall((uint64_t)FOLLOWER_TTL_MS * 1000).v;
     const bool is_late = count <= writer->seal_index && stored_at > writer->sealed_until;
     // A pin above the last seal belongs to the interrupted snapshot after a gap.
     return (seen < writer->seal_index && !is_late) || pin->at > writer->sealed_until;
 }
 
+// Below cluster version 14, the state follows the owner.
+static bool find_state(const Lightcone__V1__Pin *pin, struct slice *out) {
+    *out = pin->follower != NULL ? slice_make(pin->follower->state.data, pin->follower->state.len)
+                                 : slice_from_string(pin->owner);
+    return pin->follower != NULL || ledger_take_prefix(out, LEDGER_PIN_OWNER " ");
+}
+
 static void note_newest(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
     struct newest *self = ctx;
     for (size_t i = 0; i < shard->n_pins; i++) {
-        struct slice owner = slice_from_string(shard->pins[i]->owner);
+        struct slice state;
         struct ledger_checkpoint it;
         uint64_t seen = 0;
-        if (shard->pins[i]->id != self->id || !ledger_take_prefix(&owner, LEDGER_PIN_OWNER) ||
-            !ledger_take_number(&owner, ' ', &seen) ||
-            !ledger_take_number(&owner, ' ', &it.count)) {
+        if (shard->pins[i]->id != self->id || !find_state(shard->pins[i], &state) ||
+            !ledger_take_number(&state, ' ', &seen) ||
+            !ledger_take_number(&state, ' ', &it.count)) {
             continue;
         }
         self->is_pinned = true;
         self->has_gap |= shows_gap(self->writer, shard->pins[i], seen, it.count);
         if (it.count > self->checkpoint.count &&
-            ledger_unbase64(owner, it.root.bytes, LEDGER_HASH_SIZE)) {
+            ledger_unbase64(state, it.root.bytes, LEDGER_HASH_SIZE)) {
             self->checkpoint = it;
         }
     }
@@ -80,12 +85,10 @@ static enum status ask_all(const struct session *session, uint32_t last, struct 
 enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer, bool starts,
                              bool *out_is_gone, struct err *err) {
     struct newest newest = {ledger_pin_id(writer->key), .writer = writer};
-    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    request.keyspace_id = cli->session->keyspace;
-    enum status st = retain_walk(cli->session, request, note_newest, &newest, err);
+    enum status st = retain_find(cli->session, newest.id, false, note_newest, &newest, err);
     if (st == STATUS_OK && !starts && (newest.has_gap || !newest.is_pinned)) {
         newest.has_gap = newest.is_pinned = false;
-        st = retain_walk_current(cli->session, newest.id, note_newest, &newest, err);
+        st = retain_find(cli->session, newest.id, true, note_newest, &newest, err);
     }
     if (st == STATUS_OK && starts) {
         st = ask_all(cli->session, writer->source.keyspace_id, &newest, err);
@@ -110,34 +113,34 @@ enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer
                    err->message);
 }
 
-enum status ledger_pin_set(const struct session *session, const struct ledger_writer *writer,
+enum status ledger_pin_set(struct follower_record *record, const struct ledger_writer *writer,
                            uint64_t at, uint64_t *out_present, struct err *err) {
-    Lightcone__V1__Pin pin = LIGHTCONE__V1__PIN__INIT;
-    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    struct buf owner;
-    buf_init(&owner, TEXT_BUF_MAX);
-    text_addf(&owner, LEDGER_PIN_OWNER "%" PRIu64 " %" PRIu64 " ",
-              at != 0 ? writer->tree->count : 0, writer->head.count);
-    text_base64(&owner, slice_make(writer->head.root.bytes, LEDGER_HASH_SIZE));
-    pin.id = ledger_pin_id(writer->key);
-    pin.at = at;
-    pin.owner = (char *)text_string(&owner);
-    request.keyspace_id = session->keyspace;
-    request.pin = &pin;
-    request.ttl_ms = TTL_MS;
-    const enum status st = retain_walk(
-        session, request, out_present != NULL ? retain_note_present : NULL, out_present, err);
-    buf_deinit(&owner);
+    ARENA_SCOPE;
+    struct buf state;
+    buf_init(&state, TEXT_BUF_MAX);
+    text_addf(&state, "%" PRIu64 " %" PRIu64 " ", at != 0 ? writer->tree->count : 0,
+              writer->head.count);
+    text_base64(&state, slice_make(writer->head.root.bytes, LEDGER_HASH_SIZE));
+    const char *text = text_string(&state);
+    const struct follower_position position = {at, LEDGER_PIN_OWNER, slice_from_string(text),
+                                               .pin_owner =
+                                                   arena_format(LEDGER_PIN_OWNER " %s", text)};
+    const enum status st =
+        out_present != NULL
+            ? follower_claim(record, &position, retain_note_present, out_present, err)
+            : follower_save(record, &position, NULL, NULL, err);
+    buf_deinit(&state);
     return st;
 }
 
 // Only a new pin waits for an in-place restore, so a temporary one finds the timestamp.
-enum status ledger_pin_snapshot(const struct session *session, const struct ledger_writer *writer,
+enum status ledger_pin_snapshot(struct follower_record *record, const struct ledger_writer *writer,
                                 uint64_t *out_at, struct err *err) {
+    const struct session *session = record->session;
     const struct backup_pin_spec probe = {
-        .id = ledger_pin_id(writer->key) ^ 2, .ttl_ms = 1, .owner_prefix = LEDGER_PIN_OWNER};
+        .id = record->id ^ 2, .ttl_ms = 1, .owner_prefix = LEDGER_PIN_OWNER " "};
     *out_at = 0;
-    enum status st = ledger_pin_set(session, writer, 0, NULL, err);
+    enum status st = ledger_pin_set(record, writer, 0, &(uint64_t){0}, err);
     if (st == STATUS_OK) { st = backup_set_pin(session, probe, retain_note_present, out_at, err); }
     return st == STATUS_OK ? retain_release(session, probe.id, err) : st;
 }

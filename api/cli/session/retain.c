@@ -2,6 +2,7 @@
 // Each answer names the key at which the next shard begins, so a split cannot hide a shard.
 #include "api/cli/session/retain.h"
 
+#include "api/cli/base/retry.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/session/call.h"
@@ -19,20 +20,26 @@ struct walk {
     void *ctx;
 };
 
+static const Lightcone__V1__ShardRetainResponse *ask_shard(
+    const struct session *session, const Lightcone__V1__ShardRetainRequest *request,
+    struct err *err) {
+    for (int attempt = 1;; attempt++) {
+        const Lightcone__V1__ShardRetainResponse *shard = CALL(session, ShardRetain, request, err);
+        if (attempt == ATTEMPTS ||
+            (err->status != STATUS_UNAVAILABLE && err->status != STATUS_DEADLINE_EXCEEDED)) {
+            return shard;
+        }
+        session_note_retry(session, err);
+    }
+}
+
 static enum status walk_range(void *ctx, const struct fan_range *range, struct err *err) {
     const struct walk *self = ctx;
     Lightcone__V1__ShardRetainRequest request = self->request;
     request.key = (ProtobufCBinaryData){range->start.size, (uint8_t *)range->start.data};
     const size_t mark = arena_mark();
     do {
-        const Lightcone__V1__ShardRetainResponse *shard = NULL;
-        for (int attempt = 0; attempt < ATTEMPTS && shard == NULL; attempt++) {
-            if (attempt > 0) { session_note_retry(self->session, err); }
-            shard = CALL(self->session, ShardRetain, &request, err);
-            if (err->status != STATUS_UNAVAILABLE && err->status != STATUS_DEADLINE_EXCEEDED) {
-                break;
-            }
-        }
+        const Lightcone__V1__ShardRetainResponse *shard = ask_shard(self->session, &request, err);
         if (shard == NULL) { return err->status; }
         arena_release(mark, shard);
         (void)pthread_mutex_lock(range->lock);
@@ -49,12 +56,52 @@ enum status retain_walk(const struct session *session, Lightcone__V1__ShardRetai
     return fan_out(&walked, walk_range, &(struct walk){session, request, visit, ctx}, err);
 }
 
-enum status retain_walk_current(const struct session *session, uint64_t pin, retain_visit_fn visit,
-                                void *ctx, struct err *err) {
+enum status retain_find(const struct session *session, uint64_t id, bool is_current,
+                        retain_visit_fn visit, void *ctx, struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     request.keyspace_id = session->keyspace;
-    request.release = pin ^ 2;  // an unused id
+    request.release = is_current ? id ^ 2 : 0;  // an unused id
+    const Lightcone__V1__ShardRetainResponse *first = ask_shard(session, &request, err);
+    if (first == NULL) { return err->status; }
+    for (size_t i = 0; i < first->n_pins; i++) {
+        if (first->pins[i]->id == id && first->pins[i]->follower != NULL) {
+            visit(ctx, first);
+            return STATUS_OK;
+        }
+    }
     return retain_walk(session, request, visit, ctx, err);
+}
+
+struct pin_search {
+    struct retain_pin_state wanted;
+    bool is_lost;
+};
+
+static void look_for_pin(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
+    struct pin_search *self = ctx;
+    const struct retain_pin_state wanted = self->wanted;
+    for (size_t i = 0; i < shard->n_pins; i++) {
+        const Lightcone__V1__Pin *it = shard->pins[i];
+        if (it->id == wanted.id && it->until >= wanted.until_min && it->at >= wanted.at_min &&
+            (wanted.at_max == 0 || it->at <= wanted.at_max)) {
+            return;
+        }
+    }
+    self->is_lost = true;
+}
+
+enum status retain_check_pin(const struct session *session, struct retain_pin_state pin,
+                             struct err *err) {
+    struct pin_search search = {.wanted = pin};
+    enum status st = retain_find(session, pin.id, false, look_for_pin, &search, err);
+    if (pin.skips_unavailable && retry_is_transient(st)) { st = STATUS_OK; }
+    if (st == STATUS_OK && search.is_lost) {
+        search.is_lost = false;
+        st = retain_find(session, pin.id, true, look_for_pin, &search, err);
+    }
+    if (st != STATUS_OK || !search.is_lost) { return st; }
+    return err_set(err, STATUS_SNAPSHOT_TOO_OLD, RETAIN_PIN_LOST);
 }
 
 void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {

@@ -14,10 +14,26 @@ typedef void (*retain_visit_fn)(void *ctx, const Lightcone__V1__ShardRetainRespo
 NODISCARD enum status retain_walk(const struct session *session,
                                   Lightcone__V1__ShardRetainRequest request, retain_visit_fn visit,
                                   void *ctx, struct err *err);
-// Visits each shard of the session's keyspace through its log, so no deposed leader can answer.
-// `pin` is the caller's, which stays as it is.
-NODISCARD enum status retain_walk_current(const struct session *session, uint64_t pin,
-                                          retain_visit_fn visit, void *ctx, struct err *err);
+// Visits the first shard of the session's keyspace if it has a follower's record with this id, and
+// otherwise all shards. With `is_current`, no deposed leader can answer, but it costs log entries.
+NODISCARD enum status retain_find(const struct session *session, uint64_t id, bool is_current,
+                                  retain_visit_fn visit, void *ctx, struct err *err);
+
+// The journal is complete only if the pin was never lost, so every renewal passes `until_min`. It
+// also checks first, for nodes that ignore that. This reveals a reset within one epoch too.
+struct retain_pin_state {
+    uint64_t id;
+    uint64_t at_min;
+    uint64_t at_max;  // 0 = any
+    uint64_t until_min;
+    bool skips_unavailable;  // only a shard that answers can fail the check
+};
+// SNAPSHOT_TOO_OLD: a shard has no such pin.
+NODISCARD enum status retain_check_pin(const struct session *session, struct retain_pin_state pin,
+                                       struct err *err);
+#define RETAIN_PIN_LOST \
+    "the backup's pin has expired, was released, or was lost in an unsafe recovery or a reset of the nodes"
+
 // A visitor that raises the uint64_t at ctx to the timestamp of each answer.
 void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard);
 NODISCARD enum status retain_release(const struct session *session, uint64_t id, struct err *err);

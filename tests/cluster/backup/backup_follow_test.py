@@ -407,7 +407,7 @@ class ResetTest(FollowCase):
     def test_reset_between_the_check_of_a_pin_and_its_renewal(self):
         def start(*words):
             proxy = self.enterContext(Breakpoint(self.node().rpc, lambda method, message: (
-                method == "ShardRetain" and pb.ShardRetainRequest.FromString(message).HasField("pin"))))
+                method == "FollowerSet" or method == "ShardRetain" and pb.ShardRetainRequest.FromString(message).HasField("pin"))))
             process = self.spawn(LIGHTCONE, "--address", proxy.address, "--timeout", "90s", "--format", "json", "backup", *words,
                                  stdout=subprocess.PIPE)
             self.assertTrue(proxy.reached.wait(60))

@@ -16,8 +16,7 @@ sys.path.append(str(ROOT / "tests/chaos"))
 from nemeses import build_shim  # noqa: E402
 
 IS_THOROUGH = "LIGHTCONE_THOROUGH" in os.environ
-SHARD_KEYS = (b"", b"m")
-# What outlives a power cut elsewhere: the checkpoint that an auditor may have copied, and each shard's pins.
+# What outlives a power cut elsewhere: the checkpoint that an auditor may have copied, and the ledger's record in the cluster.
 Moment = collections.namedtuple("Moment", "step checkpoint pins")
 
 
@@ -31,17 +30,18 @@ class CrashCase(LedgerCase):
         super().setUp()
         self.keyspace_id = next(it.id for it in self.node.admin.KeyspaceList(pb.KeyspaceListRequest()).keyspaces if it.name == self.keyspace)
 
-    def retain(self, key, **order):
-        return self.node.admin.ShardRetain(pb.ShardRetainRequest(keyspace_id=self.keyspace_id, key=key, **order), timeout=60).pins
+    def retain(self, **order):
+        return self.node.admin.ShardRetain(pb.ShardRetainRequest(keyspace_id=self.keyspace_id, **order), timeout=60).pins
 
     def pins(self):
-        return tuple((key, pin.id, pin.at, pin.owner) for key in SHARD_KEYS for pin in self.retain(key))
+        return tuple((pin.id, pin.at, pin.follower.state) for pin in self.retain() if pin.HasField("follower"))
 
     def restore_pins(self, pins):
-        for key, number, _, _ in self.pins():
-            self.retain(key, release=number)
-        for key, number, at, owner in pins:
-            self.retain(key, pin={"id": number, "at": at, "owner": owner}, ttl_ms=3600000)
+        for number, _, _ in self.pins():
+            self.retain(release=number)
+        for number, at, state in pins:
+            pin = {"id": number, "at": at, "follower": {"state": state}}
+            self.node.admin.FollowerSet(pb.FollowerSetRequest(keyspace_id=self.keyspace_id, pin=pin, ttl_ms=3600000, claim=True), timeout=60)
 
     def begin(self):
         self.disk, self.moments = self.enterContext(contextlib.closing(Disk(self.book.parent, self.shim))), []
@@ -78,7 +78,7 @@ class CrashCase(LedgerCase):
             self.assertCountEqual([(int(it["timestamp"]), it["key"], it.get("value")) for it in records if "key" in it], self.changes)
             if checkpoint:
                 sealed = int(self.records()[int(checkpoint.splitlines()[1]) - 1]["timestamp"])
-                self.assertEqual(tuple(key for key, _, at, _ in pins if at <= sealed), SHARD_KEYS, "unsealed changes were not pinned")
+                self.assertEqual([at <= sealed for _, at, _ in pins], [True], "unsealed changes were not pinned")
         except AssertionError as error:
             self.fail(f"losing {loss} before step {index}, {step.call} {step.path}: {error}")
 

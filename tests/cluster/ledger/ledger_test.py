@@ -182,7 +182,7 @@ class LedgerTest(LedgerCase):
         old, = retain(pb.ShardRetainRequest(keyspace_id=keyspace), timeout=30).pins
         self.commit(put(b"a"))
         self.once()
-        retain(pb.ShardRetainRequest(keyspace_id=keyspace, pin=old, ttl_ms=7 * 24 * 3600 * 1000), timeout=30)
+        self.node().admin.FollowerSet(pb.FollowerSetRequest(keyspace_id=keyspace, pin=old, ttl_ms=7 * 24 * 3600 * 1000, claim=True), timeout=30)
         self.once()
 
     def test_a_full_disk_loses_nothing(self) -> None:

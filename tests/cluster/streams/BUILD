@@ -20,6 +20,11 @@ cluster_suite(
             "FeedTest.test_requests_grow_again_for_a_webhook_that_is_always_slow",
             "HomeFeedTest",
         ],
+        "follower_test": [
+            "FollowerTest.test_a_second_sender_is_refused_until_the_first_is_gone",
+            "FollowerTest.test_every_shard_follows_the_oldest_position_through_splits_and_merges",
+            "FollowerTest.test_idle_followers_write_only_to_the_first_shard_and_are_not_audited",
+        ],
         "outbox_test": [
             "OutboxTest.test_a_replica_that_returns_by_a_snapshot_has_the_effects",
             "OutboxTest.test_work_is_done_once_while_nodes_and_workers_die",

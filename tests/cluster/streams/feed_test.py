@@ -144,7 +144,7 @@ class FeedTest(TopicCase):
         self.assertEqual([it["kind"] for it in self.events[:3]], ["row", "row", "resolved"])
         self.assertEqual(len(expected), 6)
         pin, = self.pins()
-        self.assertTrue(pin["owner"].startswith("backup follow by feed search "), pin)
+        self.assertEqual(pin["owner"], "backup follow by feed search")
         self.assertGreaterEqual(int(pin["at"]), resolved(self.events))
 
     def test_a_refusal_stalls_the_feed_and_a_size_limit_does_not(self):

@@ -279,11 +279,11 @@ static enum status write_row(struct creating *self, const struct backup_row *row
 static enum status check_history(const struct creating *self) {
     const struct backup_create *spec = self->spec;
     const uint64_t at = self->backup->timestamp;
-    const struct backup_pin_state held = {self->owns_pin ? self->backup->pin : spec->pin,
+    const struct retain_pin_state held = {self->owns_pin ? self->backup->pin : spec->pin,
                                           .at_min = self->owns_pin ? 0 : at,
                                           .skips_unavailable = true};
     const enum status st = backup_check_recovery(spec->session, at, self->err);
-    return st == STATUS_OK ? backup_check_pin(spec->session, held, self->err) : st;
+    return st == STATUS_OK ? retain_check_pin(spec->session, held, self->err) : st;
 }
 
 static enum status copy(struct creating *self) {

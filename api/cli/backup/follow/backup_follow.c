@@ -20,31 +20,41 @@ enum {
     RESOLVED_INTERVAL_MS = 1000,
 };
 
-static struct backup_pin_spec pin_at(const struct backup_follow *self, uint64_t at) {
+// The owner's text belongs to the arena.
+static struct follower_position position_at(const struct backup_follow *self, uint64_t at) {
     const uint32_t interval_s = self->stopping ? 0 : (uint32_t)(self->interval_ns / 1000000000);
-    return (struct backup_pin_spec){self->log->pin,           at,
-                                    BACKUP_FOLLOW_PIN_TTL_MS, SHARD_FOLLOW_PIN_OWNER,
-                                    .effects = true,          .interval_s = interval_s};
+    return (struct follower_position){at, .owner = backup_follower_owner(interval_s)};
 }
 
-enum status backup_follow_pin(const struct backup_follow *self, uint64_t at, uint64_t *out_present,
+// The record was saved after the end of the last segment, and before that segment was durable. An
+// older one reveals a reset of the nodes.
+static struct follower_position saved_position(const struct backup_follow *self) {
+    struct follower_position position = position_at(self, self->saved);
+    position.until_min =
+        hlc_add_us((struct hlc_ts){self->saved}, (uint64_t)FOLLOWER_TTL_MS * 1000).v;
+    return position;
+}
+
+static enum status explain(enum status st, struct err *err) {
+    return st == STATUS_SNAPSHOT_TOO_OLD ? err_set(err, st, RETAIN_PIN_LOST) : st;
+}
+
+enum status backup_follow_pin(struct backup_follow *self, uint64_t at, uint64_t *out_present,
                               struct err *err) {
+    ARENA_SCOPE;
+    const struct follower_position position = position_at(self, at);
     *out_present = 0;
-    return backup_set_pin(self->session, pin_at(self, at), retain_note_present, out_present, err);
+    return follower_claim(&self->record, &position, retain_note_present, out_present, err);
 }
 
-// Every shard renews the pin after the end of a segment, and before that segment is durable.
-static enum status renew_pin(const struct backup_follow *self, retain_visit_fn visit, void *ctx,
+static enum status renew_pin(struct backup_follow *self, retain_visit_fn visit, void *ctx,
                              struct err *err) {
-    struct backup_pin_spec pin = pin_at(self, self->saved);
-    pin.until_min = hlc_add_us((struct hlc_ts){self->saved}, pin.ttl_ms * 1000).v;
-    const struct backup_pin_state held = {pin.id, .at_max = self->saved,
-                                          .until_min = pin.until_min};
-    const enum status st = backup_check_pin(self->session, held, err);
-    return st == STATUS_OK ? backup_set_pin(self->session, pin, visit, ctx, err) : st;
+    ARENA_SCOPE;
+    const struct follower_position position = saved_position(self);
+    return explain(follower_save(&self->record, &position, visit, ctx, err), err);
 }
 
-enum status backup_follow_renew(const struct backup_follow *self, struct err *err) {
+enum status backup_follow_renew(struct backup_follow *self, struct err *err) {
     return renew_pin(self, NULL, NULL, err);
 }
 
@@ -174,7 +184,7 @@ void backup_follow_report(struct backup_follow *self) {
 static enum status finish(struct segment *self, struct err *err) {
     struct backup_follow *follow = self->follow;
     enum status st = fan_out(follow->session, add_records, self, err);
-    // Renewing the pin goes through each shard's log, so the answers miss no fence.
+    // The first shard is fenced first. The renewal goes through its log, and so misses no fence.
     if (st == STATUS_OK) { st = renew_pin(follow, add_fences, self, err); }
     if (st == STATUS_OK) { st = add_settings(self, err); }
     if (st == STATUS_OK) { st = backup_recorder_reach(follow->recorder, self->resolved, err); }
@@ -198,10 +208,13 @@ struct schedule {
     uint64_t last;  // the timestamp at which to stop; UINT64_MAX until that is asked for
 };
 
-static enum status choose_last(const struct backup_follow *follow, struct schedule *schedule,
+static enum status choose_last(struct backup_follow *follow, struct schedule *schedule,
                                struct err *err) {
+    ARENA_SCOPE;
+    const struct follower_position position = saved_position(follow);
     schedule->last = 0;
-    return renew_pin(follow, retain_note_present, &schedule->last, err);
+    return explain(
+        follower_claim(&follow->record, &position, retain_note_present, &schedule->last, err), err);
 }
 
 static enum status write_segment(struct backup_follow *follow, struct lc_watch *watch,

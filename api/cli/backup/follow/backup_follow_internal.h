@@ -6,6 +6,7 @@
 #include "api/cli/backup/create/backup_create.h"
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/base/retry.h"
+#include "api/cli/session/follower.h"
 #include "api/cli/session/session.h"
 
 #include <pthread.h>
@@ -68,6 +69,7 @@ struct backup_follow {
     struct session *session;
     struct backup_recorder *recorder;
     const struct backup_log *log;
+    struct follower_record record;
     char keyspace[BACKUP_NAME_SIZE];  // its name at the end of the last segment
     uint64_t interval_ns;
     uint64_t base;                 // the timestamp of the backup that the log continues
@@ -83,10 +85,10 @@ void backup_follow_deinit(struct backup_follow *self);
 
 // Pins the keyspace at `at`, or where its history begins for 0. *out_present is above all
 // acknowledged commits.
-NODISCARD enum status backup_follow_pin(const struct backup_follow *self, uint64_t at,
+NODISCARD enum status backup_follow_pin(struct backup_follow *self, uint64_t at,
                                         uint64_t *out_present, struct err *err);
 // Renews the pin at `saved`. SNAPSHOT_TOO_OLD: it is not as this log left it.
-NODISCARD enum status backup_follow_renew(const struct backup_follow *self, struct err *err);
+NODISCARD enum status backup_follow_renew(struct backup_follow *self, struct err *err);
 // Declares `saved` restorable, and prints it in JSON mode.
 void backup_follow_report(struct backup_follow *self);
 // Writes segments until it has `stopped`, or `goes_on` returns false after one. SNAPSHOT_TOO_OLD:

@@ -28,6 +28,8 @@ void backup_follower_init(struct backup_follower *self, struct backup_shared *sh
     self->follow.session = &self->session;
     self->follow.recorder = &shared->recorder;
     self->follow.log = &self->log;
+    self->follow.record.session = &self->session;
+    self->follow.record.effects = true;
     self->follow.interval_ns = args_number(&shared->cli->args, "interval") * 1000;
     self->follow.advanced_ns = progress_now_ns();
     self->retry = (struct retry){shared->cli, &self->follow.stopping, .prints_errors = true};
@@ -317,6 +319,8 @@ static enum status claim_log(struct backup_follower *self) {
     if (st != STATUS_OK) { return st; }
     if (self->pin != self->log.pin) {
         self->pin = self->log.pin;
+        self->follow.record.id = self->pin;
+        self->follow.record.is_claimed = false;
         runner_report_pin(self->session.keyspace, self->pin);
         if (args_has(args, "keep")) {
             runner_report_pin(self->session.keyspace, backup_keeper_pin(self->pin));

@@ -8,6 +8,7 @@
 #include "api/cli/base/wait.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
+#include "api/cli/session/follower.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/operation.h"
 #include "api/client/home_state.h"
@@ -96,10 +97,7 @@ enum status backup_set_pin(const struct session *session, struct backup_pin_spec
     Lightcone__V1__Pin pin = LIGHTCONE__V1__PIN__INIT;
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     operation_name_operator(by);
-    const size_t size = (size_t)snprintf(owner, sizeof(owner), "%s%s", spec.owner_prefix, by);
-    if (spec.interval_s != 0) {
-        (void)snprintf(owner + size, sizeof(owner) - size, INTERVAL_MARK "%us)", spec.interval_s);
-    }
+    (void)snprintf(owner, sizeof(owner), "%s%s", spec.owner_prefix, by);
     pin.id = spec.id;
     pin.at = spec.at;
     pin.owner = owner;
@@ -111,12 +109,20 @@ enum status backup_set_pin(const struct session *session, struct backup_pin_spec
     return retain_walk(session, request, visit, ctx, err);
 }
 
+const char *backup_follower_owner(uint32_t interval_s) {
+    char by[OPERATION_BY_SIZE];
+    operation_name_operator(by);
+    return interval_s != 0
+               ? arena_format(SHARD_FOLLOW_PIN_OWNER "%s" INTERVAL_MARK "%us)", by, interval_s)
+               : arena_format(SHARD_FOLLOW_PIN_OWNER "%s", by);
+}
+
 bool backup_pin_is_running(const Lightcone__V1__Pin *pin) {
     const char *mark = strstr(pin->owner, INTERVAL_MARK);
     if (mark == NULL) { return false; }
     const uint64_t interval_s = strtoull(mark + strlen(INTERVAL_MARK), NULL, 10);
     const uint64_t renewed_s =
-        (hlc_wall_us((struct hlc_ts){pin->until}) / 1000 - BACKUP_FOLLOW_PIN_TTL_MS) / 1000;
+        (hlc_wall_us((struct hlc_ts){pin->until}) / 1000 - FOLLOWER_TTL_MS) / 1000;
     return system_time_ns(CLOCK_REALTIME) / SECOND < renewed_s + 2 * interval_s + PATIENCE_S;
 }
 
@@ -144,46 +150,11 @@ enum status backup_pin(const struct session *session, struct backup_manifest *ba
     return pin_backup(session, backup, 0, err);
 }
 
-struct pin_search {
-    struct backup_pin_state wanted;
-    bool is_lost;
-};
-
-static void look_for_pin(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
-    struct pin_search *self = ctx;
-    const struct backup_pin_state wanted = self->wanted;
-    for (size_t i = 0; i < shard->n_pins; i++) {
-        const Lightcone__V1__Pin *it = shard->pins[i];
-        if (it->id == wanted.id && it->until >= wanted.until_min && it->at >= wanted.at_min &&
-            (wanted.at_max == 0 || it->at <= wanted.at_max)) {
-            return;
-        }
-    }
-    self->is_lost = true;
-}
-
-enum status backup_check_pin(const struct session *session, struct backup_pin_state pin,
-                             struct err *err) {
-    struct pin_search search = {.wanted = pin};
-    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    request.keyspace_id = session->keyspace;
-    enum status st = retain_walk(session, request, look_for_pin, &search, err);
-    if (pin.skips_unavailable && backup_is_unavailable(st)) { st = STATUS_OK; }
-    if (st == STATUS_OK && search.is_lost) {
-        search.is_lost = false;
-        st = retain_walk_current(session, pin.id, look_for_pin, &search, err);
-    }
-    if (st != STATUS_OK || !search.is_lost) { return st; }
-    return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
-                   "the backup's pin has expired, was released, or was lost in an unsafe recovery "
-                   "or a reset of the nodes");
-}
-
 enum status backup_keep_pin(const struct session *session, struct backup_manifest *backup,
                             struct err *err) {
     if (backup->pin == 0 || backup->timestamp == 0) { return backup_pin(session, backup, err); }
-    const struct backup_pin_state pin = {.id = backup->pin, .until_min = 1};
-    const enum status st = backup_check_pin(session, pin, err);
+    const struct retain_pin_state pin = {.id = backup->pin, .until_min = 1};
+    const enum status st = retain_check_pin(session, pin, err);
     return st == STATUS_OK ? pin_backup(session, backup, pin.until_min, err) : st;
 }
 

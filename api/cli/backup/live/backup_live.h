@@ -77,32 +77,21 @@ struct backup_pin_spec {
     uint64_t ttl_ms;
     const char *owner_prefix;  // the operator's name follows
     bool effects;
-    uint64_t until_min;   // as in ShardRetainRequest
-    uint32_t interval_s;  // a running follower renews it this often; 0 = none does
+    uint64_t until_min;  // as in ShardRetainRequest
 };
-enum { BACKUP_FOLLOW_PIN_TTL_MS = 7 * 24 * 3600 * 1000 };
+// Returns the owner of a follower that renews its pin this often, or for 0 is stopping. The text
+// belongs to the arena.
+const char *backup_follower_owner(uint32_t interval_s);
 // Returns whether the pin has an interval, and its renewal is not overdue.
 bool backup_pin_is_running(const Lightcone__V1__Pin *pin);
 // Sets or renews a pin on every shard.
 NODISCARD enum status backup_set_pin(const struct session *session, struct backup_pin_spec spec,
                                      retain_visit_fn visit, void *ctx, struct err *err);
-// The journal is complete only if the pin was never lost, so every renewal passes `until_min`. It
-// also checks first, for nodes that ignore that. This reveals a reset within one epoch too.
-struct backup_pin_state {
-    uint64_t id;
-    uint64_t at_min;
-    uint64_t at_max;  // 0 = any
-    uint64_t until_min;
-    bool skips_unavailable;  // only a shard that answers can fail the check
-};
-// SNAPSHOT_TOO_OLD: a shard has no such pin.
-NODISCARD enum status backup_check_pin(const struct session *session, struct backup_pin_state pin,
-                                       struct err *err);
 // Pins all shards at backup->timestamp for a day, under backup->pin or a new id. A timestamp of 0
 // becomes the present: it lies above all that was acknowledged before. SNAPSHOT_TOO_OLD.
 NODISCARD enum status backup_pin(const struct session *session, struct backup_manifest *backup,
                                  struct err *err);
-// The same, but a backup that has a pin and a timestamp must first pass backup_check_pin.
+// The same, but a backup that has a pin and a timestamp must first pass retain_check_pin.
 NODISCARD enum status backup_keep_pin(const struct session *session, struct backup_manifest *backup,
                                       struct err *err);
 
