@@ -8,6 +8,7 @@
 #include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/call.h"
+#include "api/cli/session/follower.h"
 #include "api/cli/sink/sink.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
@@ -81,7 +82,7 @@ static void take(struct sender *self, uint32_t wait_ms) {
         struct lc_delivery *delivery = NULL;
         struct err err;
         const enum status st = lc_subscription_next(self->subscription, wait_ms, &delivery, &err);
-        if (st == STATUS_UNAVAILABLE) {
+        if (st == STATUS_UNAVAILABLE && !follower_is_cut_off(self->cli->session, &err)) {
             err_wrap(&err, "the topic is unavailable");
             retry_fail(&self->topic, &err);
             self->outage = wait_start(3 * max_u64(self->cli->timeout_ms, OUTAGE_MS_MIN), 0);

@@ -11,6 +11,7 @@ lightcone_cc_library(
         "//api/cli/session",
         "//api/cli/sink",
         "//api/client",
+        "//api/proto:errors",
         "//dataplane/base",
         "//dataplane/shard",
         "//txn/command",

@@ -10,7 +10,6 @@
 #include "api/cli/feed/feed_internal.h"
 #include "api/cli/session/change_json.h"
 #include "api/cli/session/range.h"
-#include "api/client/epoch.h"
 #include "api/client/watch_early.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
@@ -45,12 +44,9 @@ struct feed {
 // Returns whether to try again after a call to the cluster.
 static bool retries(struct feed *self, enum status st, const struct err *err) {
     if (st == STATUS_OK || self->err.status != STATUS_OK || interrupt_came()) { return false; }
-    struct lc_client *client = self->cli->session->client;
-    struct err cause = {0};
-    const bool is_cut_off =
-        lc_client_check_epoch(client, lc_client_epoch(client), &cause) == STATUS_WRONG_CLUSTER;
-    if (is_cut_off || !retry_is_transient(st)) {
-        self->err = is_cut_off ? cause : *err;
+    if (follower_is_cut_off(self->cli->session, &self->err)) { return false; }
+    if (!retry_is_transient(st)) {
+        self->err = *err;
         return false;
     }
     retry_pause(&self->cluster, err);

@@ -4,7 +4,10 @@
 #include "api/cli/base/retry.h"
 #include "api/cli/feed/feed_internal.h"
 #include "api/cli/session/call.h"
+#include "api/proto/errors.h"
 #include "dataplane/base/checksum.h"
+
+#include <string.h>
 
 enum status feed_identify_cluster(const struct session *session, uint64_t *out, struct err *err) {
     ARENA_SCOPE;
@@ -18,6 +21,11 @@ bool feed_mark_reset(struct cli *cli, uint64_t cluster, const char *keyspace, co
     struct retry retry = {.cli = cli};
     struct err err = {0};
     uint64_t found = 0;
+    // A new session would wait forever if another cluster had the addresses.
+    if (!follower_is_cut_off(cli->session, &err) ||
+        strstr(err.message, PROTO_RESET_MESSAGE) == NULL) {
+        return false;
+    }
     if (session_open(cli, &(struct session_options){.patient = true}, &fresh) != CLI_OK) {
         return false;
     }

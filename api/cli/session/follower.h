@@ -45,5 +45,8 @@ NODISCARD enum status follower_claim(struct follower_record *self,
 NODISCARD enum status follower_save(struct follower_record *self,
                                     const struct follower_position *position, retain_visit_fn visit,
                                     void *ctx, struct err *err);
+// For a command that would retry forever. Returns true and sets WRONG_CLUSTER if the session can
+// never work again, because all nodes were reset, or another cluster has taken their addresses.
+bool follower_is_cut_off(const struct session *session, struct err *err);
 // Returns LIGHTCONE_FENCE, or 0.
 uint64_t follower_fence(void);

@@ -14,6 +14,7 @@ cluster_suite(
             "FeedTest.test_a_reset_of_all_nodes_ends_the_feed_for_good",
             "FeedTest.test_a_stopped_feed_outlasts_the_retention_until_its_pin_is_released",
             "FeedTest.test_a_webhook_gets_every_change_through_kills_splits_and_merges",
+            "FeedTest.test_an_interrupted_scan_resumes_where_it_stopped",
             "FeedTest.test_an_operator_skips_only_the_refused_events",
             "FeedTest.test_kafka_gets_every_change_through_kills_splits_and_merges",
             "FeedTest.test_one_huge_commit_needs_little_memory",
@@ -24,6 +25,7 @@ cluster_suite(
             "FollowerTest.test_a_second_sender_is_refused_until_the_first_is_gone",
             "FollowerTest.test_every_shard_follows_the_oldest_position_through_splits_and_merges",
             "FollowerTest.test_idle_followers_write_only_to_the_first_shard_and_are_not_audited",
+            "RebuildTest",
         ],
         "outbox_test": [
             "OutboxTest.test_a_replica_that_returns_by_a_snapshot_has_the_effects",

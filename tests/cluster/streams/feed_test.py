@@ -147,6 +147,18 @@ class FeedTest(TopicCase):
         self.assertEqual(pin["owner"], "backup follow by feed search")
         self.assertGreaterEqual(int(pin["at"]), resolved(self.events))
 
+    def test_an_interrupted_scan_resumes_where_it_stopped(self):
+        self.start = self.write(*(b"%04d" % number for number in range(2500)))
+        self.server.judge = lambda body: 400 if b'"2400"' in body else 204
+        sender = self.begin("--scan")
+        self.says(sender, "refuses the event of key 2400")
+        self.stop(sender)
+        self.server.judge = lambda body: 204
+        self.send()
+        self.reach(self.start)
+        counts = collections.Counter(key for _, key, _ in changes(self.events))
+        self.assertEqual((len(counts), counts["2000"]), (2501, 1))
+
     def test_a_refusal_stalls_the_feed_and_a_size_limit_does_not(self):
         self.server.judge = lambda body: 413 if len(body) > 2000 else 400 if b"poison" in body else 204
         self.write(*(b"%d" % number for number in range(100)))

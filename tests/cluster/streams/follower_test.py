@@ -2,11 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The record that a backup, ledger or feed keeps in the cluster, and what it costs."""
 import json
+import pathlib
+import shutil
 import subprocess
 import unittest
 
 import grpc
-from cluster import shard_space, wait
+from cluster import LIGHTCONE, Cluster, cli, shard_space, wait
 from merge_case import MergeCase
 from resharding import DEADLINE
 from stubs import pb
@@ -109,6 +111,27 @@ class FollowerTest(MergeCase):
         self.cli("pin", "release", self.name, "1")
         wait(lambda: self.gc(b"z") >= third, DEADLINE, "the release")
         self.check_replicas_agree()
+
+
+class RebuildTest(unittest.TestCase):
+    def test_senders_exit_when_another_cluster_has_the_address(self):
+        cluster = self.enterContext(Cluster(1)).found()
+        node, folder = cluster.nodes[0], pathlib.Path(cluster.directory.name)
+        cluster.create("shop", 1, 1)
+        cli("outbox", "topics", "create", "shop", "mail", address=node.rpc)
+        senders = []
+        for words in ("feed send shop search --after now", "outbox send shop mail"):
+            command = [LIGHTCONE, "--address", node.rpc, *words.split(), "--file", folder / "out"]
+            senders.append(self.enterContext(subprocess.Popen(command, stderr=subprocess.PIPE, text=True)))
+            self.addCleanup(senders[-1].kill)
+            self.assertIn("Ctrl-C", senders[-1].stderr.readline())
+        node.kill()
+        shutil.rmtree(node.data)
+        node.start()
+        cluster.found()
+        for sender in senders:
+            self.assertIn("another cluster", sender.communicate(timeout=DEADLINE)[1].splitlines()[-1])
+            self.assertEqual(sender.returncode, 1)
 
 
 if __name__ == "__main__":
