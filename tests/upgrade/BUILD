@@ -141,6 +141,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "restores_test",
+    data = VERSIONS + ["//tests/cluster/backup:replace_test.py"],
+    tags = ["full"],
+)
+
+cluster_test(
     name = "released_bundle_test",
     data = VERSIONS,
     tags = ["full"],

@@ -56,9 +56,14 @@ static bool is_relative(const struct args *args, const char *name) {
 }
 
 // Returns the spec without its source.
-static struct backup_restore spec_of(const struct args *args) {
+static struct backup_restore spec_of(struct cli *cli) {
+    const struct args *args = &cli->args;
     const char *until = args_text(args, "until");
+    struct backup_scope range;
+    (void)!backup_scope_parse(cli, &range);  // `run` has checked it
     return (struct backup_restore){
+        .range = range,
+        .previews = args_flag(args, "plan"),
         .ignore_policy = args_flag(args, "ignore-policy"),
         .strict = args_flag(args, "strict"),
         .into = args_text(args, "into"),
@@ -96,7 +101,7 @@ static bool means_all_homes(const struct args *args, const struct backup_invento
 static enum cli_exit restore(struct cli *cli, const struct backup_inventory *inventory,
                              const struct backup_manifest *of, struct backup_source *rows,
                              struct backup_source *records) {
-    struct backup_restore spec = spec_of(&cli->args);
+    struct backup_restore spec = spec_of(cli);
     spec.inventory = inventory;
     spec.base = backup_inventory_find(inventory, of->id);
     spec.all_homes = means_all_homes(&cli->args, inventory, of);
@@ -111,7 +116,7 @@ static enum cli_exit restore(struct cli *cli, const struct backup_inventory *inv
 // With --resume, a relative time means that of the first run.
 static enum cli_exit adopt_time(struct cli *cli, const struct backup_inventory *inventory,
                                 const struct backup_manifest *backup, uint64_t *at) {
-    struct backup_restore spec = spec_of(&cli->args);
+    struct backup_restore spec = spec_of(cli);
     if (!spec.resume || !spec.relative) { return CLI_OK; }
     spec.of = backup;
     char name[BACKUP_NAME_SIZE];
@@ -295,7 +300,7 @@ static enum cli_exit from_log_or_backup(struct cli *cli, const struct backup_inv
     struct err err = {0};
     if (args_parse(args, 2, words, &err) != STATUS_OK) { return cli_fail_err(cli, &err, NULL); }
     // The log may have grown since an interrupted run chose its end.
-    const struct backup_restore spec = spec_of(args);
+    const struct backup_restore spec = spec_of(cli);
     enum cli_exit exit = CLI_OK;
     if (at == 0 && spec.into != NULL && backup_replace_take_over(cli, &spec, 0, &exit)) {
         return exit;
@@ -319,8 +324,15 @@ static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
     return exit;
 }
 
-static const char *misuse_of(const struct args *args) {
-    const struct backup_restore spec = spec_of(args);
+static const char *misuse_of(struct cli *cli) {
+    const struct args *args = &cli->args;
+    const struct backup_restore spec = spec_of(cli);
+    const bool has_prefix = args_has(args, "prefix");
+    if ((has_prefix || spec.previews) &&
+        (spec.all || spec.swap || spec.abort || args_has(args, "homes"))) {
+        return "--prefix and --plan cannot be used with --all, --swap, --homes or --abort";
+    }
+    if (spec.previews && spec.resume) { return "--plan cannot be used with --resume"; }
     if (spec.abort && (spec.resume || args_flag(args, "all"))) {
         return "--abort cannot be used with --resume or --all";
     }
@@ -339,8 +351,8 @@ static const char *misuse_of(const struct args *args) {
     if (spec.strict && (spec.all || args_has(args, "homes"))) {
         return "--strict cannot be used with --all or --homes";
     }
-    if (spec.allow_empty && strcmp(args_text(args, "from"), "live") != 0) {
-        return "--allow-empty requires --from live";
+    if (spec.allow_empty && !has_prefix && strcmp(args_text(args, "from"), "live") != 0) {
+        return "--allow-empty requires --from live or --prefix";
     }
     if (!spec.replace && (spec.swap || spec.include_locks || args_has(args, "effects"))) {
         return "--swap, --include-locks and --effects require --replace";
@@ -350,7 +362,7 @@ static const char *misuse_of(const struct args *args) {
 
 // An unfinished restore is looked for first, since its source may be gone by now.
 static enum cli_exit from_source(struct cli *cli, uint64_t at) {
-    const struct backup_restore spec = spec_of(&cli->args);
+    const struct backup_restore spec = spec_of(cli);
     const char *source = args_operand(&cli->args, 0);
     const bool live = strcmp(args_text(&cli->args, "from"), "live") == 0;
     const bool any_time = source == NULL || spec.relative;
@@ -371,7 +383,8 @@ static enum cli_exit from_source(struct cli *cli, uint64_t at) {
 }
 
 static enum cli_exit run(struct cli *cli) {
-    const char *misuse = misuse_of(&cli->args);
+    if (backup_scope_parse(cli, &(struct backup_scope){0}) != CLI_OK) { return CLI_USAGE; }
+    const char *misuse = misuse_of(cli);
     if (misuse != NULL) { return cli_usage(cli, "%s", misuse); }
     uint64_t at = 0;
     const bool all = args_flag(&cli->args, "all");
@@ -429,6 +442,13 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "NAME",
      .help = "keyspace or single home to restore, if the directory contains backups of several"},
+    {.name = "prefix",
+     .kind = ARGS_TEXT,
+     .placeholder = "KEY",
+     .help = "restore only the rows and outbox messages whose keys have this prefix; with "
+             "--replace, other keys keep their values"},
+    SESSION_OPTION_LITERAL,
+    {.name = "plan", .kind = ARGS_FLAG, .help = "show what would change, and change nothing"},
     {.name = "replace", .kind = ARGS_FLAG, .help = "overwrite the rows of an existing keyspace"},
     {.name = "swap",
      .kind = ARGS_FLAG,
@@ -444,7 +464,8 @@ static const struct args_option options[] = {
      .choices = "dead|keep"},
     {.name = "allow-empty",
      .kind = ARGS_FLAG,
-     .help = "with --from live: accept a time before the first known write"},
+     .help = "with --from live: accept a time before the first known write; with --prefix: accept "
+             "a source without such keys"},
     {.name = "abort", .kind = ARGS_FLAG, .help = "roll back an interrupted restore"},
     {.name = "resume", .kind = ARGS_FLAG, .help = "continue an interrupted restore"},
     {.name = "replicas",
@@ -506,6 +527,7 @@ const struct cli_command commands_backup_restore = {
     .examples = "  lightcone backup restore /srv/backups --into users-restored\n"
                 "  lightcone backup restore /srv/backups --all\n"
                 "  lightcone backup restore users --from live --at -1h --into users --replace\n"
+                "  lightcone backup restore /srv/backups --prefix acme/ --into shop --replace\n"
                 "  lightcone backup restore --into users --resume\n",
     .operand_max = 1,
     .options = {options, sizeof(options) / sizeof(options[0])},

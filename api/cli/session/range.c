@@ -93,6 +93,18 @@ enum cli_exit range_init(struct cli *cli, struct range *out) {
     return range_init_for_key(cli, NULL, out);
 }
 
+enum cli_exit range_init_prefix(struct cli *cli, struct range *out) {
+    buf_init(&out->start, TEXT_BUF_MAX);
+    buf_init(&out->end, TEXT_BUF_MAX);
+    const enum cli_exit exit = add_option(cli, "prefix", &out->start);
+    if (exit == CLI_OK) {
+        end_prefix(cli, out);
+    } else {
+        range_deinit(out);
+    }
+    return exit;
+}
+
 enum cli_exit range_init_for_key(struct cli *cli, const char *key, struct range *out) {
     buf_init(&out->start, TEXT_BUF_MAX);
     buf_init(&out->end, TEXT_BUF_MAX);

@@ -19,6 +19,8 @@ struct range {
 NODISCARD enum cli_exit range_init(struct cli *cli, struct range *out);
 // Likewise, but if the operand `key` is not NULL, the range holds only that key.
 NODISCARD enum cli_exit range_init_for_key(struct cli *cli, const char *key, struct range *out);
+// Likewise for a command that has only --prefix and --literal. The prefix must be given.
+NODISCARD enum cli_exit range_init_prefix(struct cli *cli, struct range *out);
 void range_deinit(struct range *self);
 // The smallest key above all that begin with `prefix`; empty = there is none.
 void range_prefix_end(struct slice prefix, struct buf *out);

@@ -1,6 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//tests/harness:suite.bzl", "cluster_suite")
 
+exports_files(
+    ["replace_test.py"],
+    visibility = ["//tests/upgrade:__pkg__"],
+)
+
 cluster_suite(
     extra_data = {
         "backup_catalog_test": ["//tests/upgrade:clock_shim.so"],
@@ -9,6 +14,10 @@ cluster_suite(
             "//tests/upgrade:clock_shim.so",
         ],
         "backup_s3_test": ["backup_store_test.py"],
+        "prefix_test": [
+            "replace_test.py",
+            "//:docs/how-to/restore.md",
+        ],
         "recovery_guide_test": ["//:docs/how-to/disaster-recovery.md"],
     },
     full = [
@@ -45,6 +54,12 @@ cluster_suite(
             "QuarterTest",
         ],
         "backup_test": ["BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split"],
+        "prefix_test": [
+            "InterruptionTest.test_a_run_that_wakes_late_changes_nothing",
+            "InterruptionTest.test_abort_in_every_phase",
+            "InterruptionTest.test_resume_in_every_phase",
+            "PrefixTest.test_such_a_message_is_found_after_the_history_is_gone",
+        ],
         "replace_test": [
             "CatalogLossTest",
             "InterruptionTest.test_a_run_that_wakes_late_changes_nothing",

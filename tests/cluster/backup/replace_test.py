@@ -97,7 +97,7 @@ class ReplaceCase(unittest.TestCase):
     @contextlib.contextmanager
     def stopped(self, line, step):
         """Runs a command up to a step, and freezes it as `self.frozen`. Kills it at the exit."""
-        fenced = threading.Event()
+        fenced, filled = threading.Event(), threading.Event()
 
         def step_of(method, message):
             if method == "KeyspaceFence" and (request := pb.KeyspaceFenceRequest.FromString(message)).keyspace_id == self.keyspace_id:
@@ -105,10 +105,13 @@ class ReplaceCase(unittest.TestCase):
                     fenced.set()
                 return {pb.FENCE_ACTION_FENCE: "fence", pb.FENCE_ACTION_DECIDE: "decide", pb.FENCE_ACTION_FINISH: "reopen"}.get(request.action)
             if method == "Batch" and b"z-last\x12\x04good" in message:
+                filled.set()
                 return "write" if fenced.is_set() else "fill"
             if method == "Batch" and b"z-last\x12\x06spoilt" in message:
                 return "copy"
-            return {"Watch": "list", "KeyspaceDelete": "delete", "RecordExport": "export", "KeyspaceAlter": "alter"}.get(method)
+            if method == "Watch" and filled.is_set():
+                return "list"
+            return {"KeyspaceDelete": "delete", "RecordExport": "export", "KeyspaceAlter": "alter"}.get(method)
 
         def go_on():
             proxy.release()

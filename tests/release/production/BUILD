@@ -6,6 +6,7 @@ cluster_test(
     timeout = "eternal",
     data = glob(["*.py"]) + [
         "//:docs/how-to/production-checklist.md",
+        "//:docs/how-to/restore.md",
         "//:docs/how-to/tls.md",
         "//dataplane/base:release_header",
         "//tests/cluster/alerts:fixtures",

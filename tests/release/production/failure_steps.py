@@ -5,7 +5,7 @@ import re
 from deployment import BACKUPS, FOLLOWER, NEW_HOME_REPORT, Deployment, Machine
 from log_lines import parse
 from packages import VERSION, made
-from programs import run, until
+from programs import CHECKOUT, run, until
 from routine_steps import initialize, open_shop, spans_regions
 
 
@@ -74,6 +74,23 @@ def point_in_time_restore(site: Deployment) -> None:
     site.app.audit("past", orders)
     assert site.cli("kv export past") == site.cli(f"kv export shop --at {moment}")
     site.cli("keyspace delete past")
+
+
+def tenant_restore(site: Deployment) -> None:
+    """The manual's commands undo one tenant's bad commit, while the shop keeps selling from the same keyspace."""
+    moment = site.json("txn run shop -", "put acme/wallet 100\nput bolt/wallet 100")["timestamp"]
+    site.cli("txn run shop -", "put acme/wallet 0\nput acme/payment 100")
+    site.cli("kv put shop bolt/wallet 70")
+    site.stop(FOLLOWER)  # saves all acknowledged commits
+    site.start(FOLLOWER)
+    manual = (CHECKOUT / "docs/how-to/restore.md").read_text().replace("/srv/backups", BACKUPS)
+    plan, restore = (re.sub(r"--until \S+", f"--until {moment}", it) for it in re.findall(r"^lightcone (.*--prefix acme/.*)", manual, re.M))
+    assert "rows to delete: 1\n  acme/payment\n" in site.cli(plan)
+    assert site.cli("kv get shop acme/wallet") == "0"
+    site.cli(restore)
+    assert site.cli("kv scan shop --prefix acme/").split() == ["acme/wallet", "100"]
+    assert site.cli("kv get shop bolt/wallet") == "70"
+    site.app.wait_for_messages()
 
 
 def cluster_restore(site: Deployment) -> None:

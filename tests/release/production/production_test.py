@@ -21,7 +21,8 @@ STEPS = (
     command.keys, command.transactions, command.keyspaces, command.shards, command.nodes, command.access, command.outbox, command.ledger,
     command.scheduled_backups, command.etcd_import, command.diagnostics,
     job.start, routine.certificate_rotation, routine.rolling_restart,
-    failure.crash, failure.region_outage, failure.point_in_time_restore, job.takeover, failure.cluster_restore, job.restored,
+    failure.crash, failure.region_outage, failure.point_in_time_restore, failure.tenant_restore,
+    job.takeover, failure.cluster_restore, job.restored,
     routine.node_replacement, failure.shard_recovery, failure.cluster_recovery, failure.restore_after_recovery,
     command.every_command_has_run,
 )

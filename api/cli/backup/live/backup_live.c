@@ -176,17 +176,20 @@ struct live {
     uint64_t renew_ns;
     uint64_t with_others;  // rows of this pass
     uint64_t with_others_max;
+    struct slice start;
+    struct slice end;
 };
 
 // Begins at the last key, which may be as long as a key can be, and passes over it. At first that
 // is the empty key, which holds the progress of a home.
 static enum status read_row(struct live *self, const struct lc_row **out, struct err *err) {
-    const struct lc_scan_options options = {.keyspace = self->session->keyspace,
-                                            .start = buf_slice(&self->after),
-                                            .page_rows = PAGE_ROWS,
-                                            .consistency = self->backup != NULL ? LC_AT : LC_STRONG,
-                                            .at =
-                                                self->backup != NULL ? self->backup->timestamp : 0};
+    const struct lc_scan_options options = {
+        .keyspace = self->session->keyspace,
+        .start = self->after.size > 0 ? buf_slice(&self->after) : self->start,
+        .end = self->end,
+        .page_rows = PAGE_ROWS,
+        .consistency = self->backup != NULL ? LC_AT : LC_STRONG,
+        .at = self->backup != NULL ? self->backup->timestamp : 0};
     enum status st = STATUS_OK;
     if (self->scan == NULL) {
         st = self->backup != NULL &&
@@ -262,6 +265,12 @@ struct backup_source *backup_live_open(const struct session *session,
     buf_init(&self->after, TEXT_BUF_MAX);
     text_add(&self->after, after);
     return &self->source;
+}
+
+void backup_live_limit(struct backup_source *source, struct slice start, struct slice end) {
+    struct live *self = (struct live *)source;
+    self->start = start;
+    self->end = end;
 }
 
 uint64_t backup_live_rows_with_others(const struct backup_source *source) {

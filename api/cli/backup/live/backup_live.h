@@ -102,6 +102,8 @@ bool backup_retries(enum status st, uint64_t begin_ns);
 // without a backup the newest of each page. They have their state if the backup has a progress.
 struct backup_source *backup_live_open(const struct session *session,
                                        struct backup_manifest *backup, struct slice after);
+// Limits such a source to a range before it is read. It borrows the bounds; empty = unbounded.
+void backup_live_limit(struct backup_source *source, struct slice start, struct slice end);
 // CORRUPT: the session's keyspace had other rows at the backup's timestamp.
 NODISCARD enum status backup_compare_live(struct cli *cli, const struct session *session,
                                           const struct backup_manifest *backup, struct err *err);

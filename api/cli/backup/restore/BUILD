@@ -13,6 +13,7 @@ lightcone_cc_library(
         "//api/cli/backup/staging",
         "//api/cli/base",
         "//api/cli/bulk",
+        "//api/cli/formats",
         "//api/cli/session",
         "//api/client",
         "//dataplane/base",

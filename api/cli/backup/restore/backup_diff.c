@@ -4,11 +4,18 @@
 #include "api/cli/backup/restore/backup_restore_internal.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/bulk/bulk.h"
+#include "dataplane/base/system_time.h"
+#include "dataplane/hlc/hlc.h"
 
 enum { OUTSTANDING = 8192, RETRY_MS = 120000, PASSES_MAX = 8 };
 
 // Gets two rows of a key that differ; one without a key is absent. Returns false to stop.
 typedef bool (*visit_fn)(void *ctx, const struct backup_row *from, const struct backup_row *to);
+
+struct visitor {
+    visit_fn visit;
+    void *ctx;
+};
 
 // The end of a source sorts last.
 static int compare_keys(struct slice a, struct slice b) {
@@ -19,10 +26,10 @@ static bool is_dropped(const struct backup_diff *self, const struct backup_row *
     return self->drops_locks && backup_locks_is_marked(from);
 }
 
-static enum status walk(struct backup_diff *self, visit_fn visit, void *ctx, struct err *err) {
+// Without `to`, that side is empty.
+static enum status walk_sources(struct backup_diff *self, struct backup_source *from,
+                                struct backup_source *to, struct visitor visitor, struct err *err) {
     static const struct backup_row absent;
-    struct backup_source *from = backup_keys_open(self->keys, self->from, self->snapshot);
-    struct backup_source *to = backup_keys_open(self->keys, self->to, NULL);
     struct backup_row a = {0};
     struct backup_row b = {0};
     struct progress progress;
@@ -31,14 +38,24 @@ static enum status walk(struct backup_diff *self, visit_fn visit, void *ctx, str
     progress_init(&progress, self->cli, "rows compared");
     for (uint64_t count = 0;; count++) {
         if (order <= 0) { st = from->next(from, &a, err); }
-        if (order >= 0 && st == STATUS_OK) { st = to->next(to, &b, err); }
+        if (order >= 0 && st == STATUS_OK && to != NULL) { st = to->next(to, &b, err); }
         if (st != STATUS_OK || (a.key.size == 0 && b.key.size == 0)) { break; }
         progress_show(&progress, count, 0);
         order = compare_keys(a.key, b.key);
         if (backup_rows_equal(&a, &b) && !is_dropped(self, &a)) { continue; }
-        if (!visit(ctx, order <= 0 ? &a : &absent, order >= 0 ? &b : &absent)) { break; }
+        if (!visitor.visit(visitor.ctx, order <= 0 ? &a : &absent, order >= 0 ? &b : &absent)) {
+            break;
+        }
     }
     progress_end(&progress);
+    return st;
+}
+
+static enum status walk(struct backup_diff *self, visit_fn visit, void *ctx, struct err *err) {
+    struct backup_source *from =
+        backup_keys_open(self->keys, self->range, self->from, self->snapshot);
+    struct backup_source *to = backup_keys_open(self->keys, self->range, self->to, NULL);
+    const enum status st = walk_sources(self, from, to, (struct visitor){visit, ctx}, err);
     from->close(from);
     to->close(to);
     return st;
@@ -63,16 +80,18 @@ static bool is_gone(const struct backup_row *row, uint64_t now) {
     return row->key.size == 0 || (row->expires_at != 0 && row->expires_at <= now);
 }
 
+static bool is_left_alone(struct backup_diff *self, const struct backup_row *from,
+                          const struct backup_row *to) {
+    return self->locks != NULL && (backup_locks_skip(self->locks, from, to) ||
+                                   backup_locks_skip_record(self->locks, from, to));
+}
+
 static bool write_row(void *ctx, const struct backup_row *from, const struct backup_row *to) {
     struct pass *self = ctx;
     struct backup_diff *diff = self->diff;
     const uint64_t now = lc_session_token(diff->to->client);
     const bool removes = is_gone(from, now) || is_dropped(diff, from);
-    if (removes && is_gone(to, now)) { return true; }
-    if (diff->locks != NULL && (backup_locks_skip(diff->locks, from, to) ||
-                                backup_locks_skip_record(diff->locks, from, to))) {
-        return true;
-    }
+    if ((removes && is_gone(to, now)) || is_left_alone(diff, from, to)) { return true; }
     const struct pipeline_row removal = {to->key, .deletes = true};
     const struct pipeline_row put = {from->key, from->value, .type = from->type,
                                      .lifetime = {LIFETIME_UNTIL, from->expires_at}};
@@ -105,4 +124,36 @@ enum status backup_diff_write(struct backup_diff *self, struct err *err) {
         if (st != STATUS_OK || self->changed == before) { return st; }
     }
     return err_set(err, STATUS_CORRUPT, "the rows read back differ from those that were written");
+}
+
+struct previewing {
+    struct backup_diff *diff;
+    backup_change_fn visit;
+    void *ctx;
+};
+
+static bool preview_row(void *ctx, const struct backup_row *from, const struct backup_row *to) {
+    struct previewing *self = ctx;
+    const struct session *target = self->diff->to;
+    // Without a target, no response has shown the cluster's time.
+    const uint64_t now = target->keyspace != 0
+                             ? lc_session_token(target->client)
+                             : system_time_ns(CLOCK_REALTIME) / 1000 << HLC_LOGICAL_BITS;
+    const bool remains = !is_gone(from, now);
+    const bool exists = !is_gone(to, now);
+    if (!remains && !exists) { return true; }
+    const bool skips = target->keyspace != 0 ? is_left_alone(self->diff, from, to)
+                                             : backup_locks_skip(self->diff->locks, from, to);
+    if (!skips) { self->visit(self->ctx, remains ? from->key : to->key, exists, remains); }
+    return true;
+}
+
+enum status backup_diff_preview(struct backup_diff *self, struct backup_source *rows,
+                                backup_change_fn visit, void *ctx, struct err *err) {
+    struct backup_source *to =
+        self->to->keyspace != 0 ? backup_scope_open(self->range, self->to, NULL) : NULL;
+    const struct visitor visitor = {preview_row, &(struct previewing){self, visit, ctx}};
+    const enum status st = walk_sources(self, rows, to, visitor, err);
+    if (to != NULL) { to->close(to); }
+    return st;
 }

@@ -140,9 +140,10 @@ static void sort_items(struct backup_keys *self) {
     mem_free(sorted);
 }
 
-struct backup_source *backup_keys_open(struct backup_keys *self, const struct session *session,
+struct backup_source *backup_keys_open(struct backup_keys *self, const struct backup_scope *range,
+                                       const struct session *session,
                                        struct backup_manifest *snapshot) {
-    if (backup_keys_are_all(self)) { return backup_live_open(session, snapshot, SLICE_EMPTY); }
+    if (backup_keys_are_all(self)) { return backup_scope_open(range, session, snapshot); }
     sort_items(self);
     struct reader *reader = mem_alloc(sizeof(*reader));
     *reader = (struct reader){.source = {next, rewind_reader, close_reader},

@@ -11,6 +11,7 @@
 #include "api/client/lightcone_stream.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/cluster_version.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_keyspace.h"
 
@@ -20,8 +21,6 @@
 enum {
     KEYS_SIZE_MAX = 64 << 20,
     NOTE_SIZE_MAX = 128,
-    RESOLVED_INTERVAL_MS = 200,
-    WATCH_WAIT_MS = 120000,
     CATCH_UP_ROUNDS = 4,
     CAUGHT_UP_NS = 500000000,
 };
@@ -43,6 +42,8 @@ struct run {
     struct backup_keys keys;
     struct lc_watch *watch;
     uint64_t resolved;
+    uint64_t checked;    // backup_prefix_check has covered the commits up to this time
+    struct err refusal;  // its objection, which turns the run into an abort
     struct backup_report report;
     struct err err;
 };
@@ -57,6 +58,19 @@ static bool touches_target(const struct run *self) {
 
 static bool has_staging(const struct run *self) {
     return self->restore.name[0] != '\0';
+}
+
+static const struct backup_scope *range_of(const struct run *self) {
+    return &self->restore.progress.range;
+}
+
+// The range is lost with the staging keyspace. It then covers all keys, which suits only an abort.
+static bool knows_range(const struct run *self) {
+    return !plans(self, BACKUP_PLAN_PREFIX) || self->restore.progress.filled;
+}
+
+static bool aborts(const struct run *self) {
+    return self->spec->abort || self->refusal.status != STATUS_OK;
 }
 
 static bool is_finished(const struct run *self) {
@@ -96,12 +110,26 @@ static enum status send_action(struct run *self, struct side *side,
     return st;
 }
 
+// Runs before the fence, and again under it for the commits in between.
+static enum status check_prefix(struct run *self) {
+    const struct backup_prefix_check check = {
+        &self->target.session,    self->spec->into,
+        range_of(self),           max_u64(self->checked, self->restore.plan.timestamp),
+        self->snapshot.timestamp, plans(self, BACKUP_PLAN_KEEP_EFFECTS)};
+    if (aborts(self)) { return STATUS_OK; }
+    const enum status st = backup_prefix_check(&check, &self->err);
+    self->checked = self->snapshot.timestamp;
+    if (st != STATUS_FAILED_PRECONDITION) { return st; }
+    self->refusal = self->err;
+    return STATUS_OK;
+}
+
 // --- Phase 1: list the keys that differ
 
 static void watch_until(struct run *self, uint64_t until) {
     while (self->resolved < until && !backup_keys_are_all(&self->keys)) {
         struct lc_changes changes;
-        if (lc_watch_next(self->watch, WATCH_WAIT_MS, &changes, &self->err) != STATUS_OK ||
+        if (lc_watch_next(self->watch, BACKUP_WATCH_WAIT_MS, &changes, &self->err) != STATUS_OK ||
             changes.resolved == self->resolved) {
             backup_keys_set_all(&self->keys);
             return;
@@ -116,8 +144,10 @@ static void watch_until(struct run *self, uint64_t until) {
 // A watch from the past searches the stores, which must not happen under the fence.
 static enum status catch_up(struct run *self) {
     const struct lc_watch_options options = {.keyspace = self->target.session.keyspace,
+                                             .start = backup_scope_start(range_of(self)),
+                                             .end = backup_scope_end(range_of(self)),
                                              .after = self->snapshot.timestamp,
-                                             .resolved_interval_ms = RESOLVED_INTERVAL_MS};
+                                             .resolved_interval_ms = BACKUP_RESOLVED_INTERVAL_MS};
     self->watch = lc_watch_open(self->target.session.client, &options);
     for (int round = 0; round < CATCH_UP_ROUNDS; round++) {
         struct backup_manifest now = {.pin = self->snapshot.pin};
@@ -136,10 +166,12 @@ static enum status list_keys(struct run *self) {
                                &self->snapshot,
                                &self->staging.session,
                                .keys = &(struct backup_keys){0},
+                               .range = range_of(self),
                                .drops_locks = true};
     self->keys.size_left = KEYS_SIZE_MAX;
     enum status st = backup_pin(&self->target.session, &self->snapshot, &self->err);
     if (st == STATUS_OK) { st = backup_diff_list(&diff, &self->keys, &self->err); }
+    if (st == STATUS_OK) { st = check_prefix(self); }
     return st == STATUS_OK ? catch_up(self) : st;
 }
 
@@ -165,16 +197,17 @@ static enum status fence_target(struct run *self) {
 // --- Phase 3: write and decide
 
 static enum status write_previous_rows(struct run *self, const struct side *to, uint64_t rate) {
-    struct backup_diff diff = {self->cli,    &self->target.session, &self->snapshot,
-                               &to->session, &self->keys,           .rate = rate};
+    struct backup_diff diff = {self->cli,   &self->target.session, &self->snapshot, &to->session,
+                               &self->keys, range_of(self),        .rate = rate};
     diff.drops_locks = to == &self->staging;
     return backup_diff_write(&diff, &self->err);
 }
 
 static enum status write_staged_rows(struct run *self) {
-    struct backup_diff diff = {self->cli, &self->staging.session, .to = &self->target.session,
-                               .keys = &self->keys, .locks = &self->report.locks};
-    if (!has_staging(self)) {
+    struct backup_diff diff = {
+        self->cli,           &self->staging.session,  .to = &self->target.session,
+        .keys = &self->keys, .range = range_of(self), .locks = &self->report.locks};
+    if (!has_staging(self) || !knows_range(self)) {
         return err_set(&self->err, STATUS_FAILED_PRECONDITION,
                        "the staging keyspace was deleted, so the restore can only be aborted");
     }
@@ -185,8 +218,9 @@ static enum status write_staged_rows(struct run *self) {
 }
 
 static enum status decide(struct run *self) {
-    enum status st = STATUS_OK;
-    if (!self->spec->abort) {
+    enum status st = check_prefix(self);
+    if (st != STATUS_OK) { return st; }
+    if (!aborts(self)) {
         st = write_staged_rows(self);
         return st == STATUS_OK ? send_action(self, &self->target, ACTION(DECIDE)) : st;
     }
@@ -209,6 +243,7 @@ static enum status apply_settings(struct run *self) {
     const struct backup_plan *plan = &self->restore.plan;
     Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
     Lightcone__V1__Policy policy = LIGHTCONE__V1__POLICY__INIT;
+    if (plans(self, BACKUP_PLAN_PREFIX)) { return STATUS_OK; }  // the other keys share them
     request.keyspace = (char *)self->spec->into;
     policy.voters = plan->replicas;
     if (plan->replicas != 0) { request.policy = &policy; }
@@ -229,21 +264,22 @@ static enum status apply_settings(struct run *self) {
 }
 
 static enum status adjust_outbox(struct run *self) {
-    const bool keeps = plans(self, BACKUP_PLAN_KEEP_EFFECTS);
-    struct backup_effects undone = {.keyspace = self->spec->into,
-                                    .after = self->restore.plan.timestamp,
-                                    .until = keeps ? 0 : self->target.fence.frozen,
-                                    .amendment = LIGHTCONE__V1__AMENDMENT__AMENDMENT_BURY};
-    struct backup_effects redone = {.keyspace = self->spec->into,
-                                    .until = self->restore.plan.timestamp,
-                                    .amendment = LIGHTCONE__V1__AMENDMENT__AMENDMENT_BACK};
-    enum status st = backup_effects_amend(&self->target.session, &undone, &self->err);
-    if (st == STATUS_OK && !plans(self, BACKUP_PLAN_FOREIGN)) {
-        st = backup_effects_amend(&self->target.session, &redone, &self->err);
+    struct backup_outbox outbox = {
+        .target = &self->target.session,
+        .name = self->spec->into,
+        .range = range_of(self),
+        .timestamp = self->restore.plan.timestamp,
+        .undone_until = plans(self, BACKUP_PLAN_KEEP_EFFECTS) ? 0 : self->target.fence.frozen,
+        .foreign = plans(self, BACKUP_PLAN_FOREIGN)};
+    if (!knows_range(self)) {
+        cli_warn_always(self->cli, "warning: the prefix was deleted with the staging keyspace, so "
+                                   "messages of undone commits may still be pending");
+        return STATUS_OK;
     }
-    self->report.requeued = redone.amended;
-    self->report.dead_letters = undone.amended;
-    self->report.has_topics = undone.topic_count > 0 && !plans(self, BACKUP_PLAN_FOREIGN);
+    const enum status st = backup_outbox_undo(&outbox, &self->err);
+    self->report.requeued = outbox.requeued;
+    self->report.dead_letters = outbox.dead_letters;
+    self->report.has_topics = outbox.has_topics && !outbox.foreign;
     if (st != STATUS_OK || !plans(self, BACKUP_PLAN_FOREIGN)) { return st; }
     if (!has_staging(self)) {
         cli_warn(self->cli, "warning: the backup's outbox was deleted with the staging keyspace");
@@ -316,7 +352,11 @@ static enum status clean_up(struct run *self) {
     release_pin(self, self->restore.plan.target, self->snapshot.pin);
     if (!has_staging(self)) { return STATUS_OK; }
     const bool is_copy = touches_target(self) && self->staging.fence.decision == DECISION(FINISH);
-    if (is_copy) { st = retain_floor(&self->staging.session, &self->err); }
+    if (is_copy && plans(self, BACKUP_PLAN_PREFIX)) {
+        lc_set_restore(self->staging.session.client, 0, 0);  // the run has ended
+        st = backup_progress_delete(&self->staging.session, &self->err);
+    }
+    if (st == STATUS_OK && is_copy) { st = retain_floor(&self->staging.session, &self->err); }
     if (st != STATUS_OK) { return st; }
     return backup_staging_delete(&self->staging.session, &self->restore,
                                  is_copy ? self->spec->into : "", &self->err);
@@ -324,14 +364,33 @@ static enum status clean_up(struct run *self) {
 
 // --- The run
 
+// No earlier run can change the progress once this one has its number.
+static enum status read_progress(struct run *self) {
+    struct backup_staging *restore = &self->restore;
+    const enum status st =
+        backup_progress_read(&self->staging.session, restore->id, &restore->progress, &self->err);
+    restore->plan.rows = restore->progress.rows;
+    restore->plan.rows_expired = restore->progress.rows_expired;
+    restore->plan.bytes = restore->progress.bytes;
+    return st;
+}
+
+// The fill of a prefix was interrupted, so the target is as it was.
+static bool has_nothing_to_undo(const struct run *self) {
+    return !knows_range(self) && self->target.fence.restore != shard_restore_id(self->restore.id);
+}
+
 static enum status run_phases(struct run *self) {
     enum status st = STATUS_OK;
     if (has_staging(self) && self->staging.session.cluster_version >= CLUSTER_VERSION_FENCE) {
         st = send_action(self, &self->staging, ACTION(FENCE));
+        if (st == STATUS_OK && plans(self, BACKUP_PLAN_PREFIX)) { st = read_progress(self); }
     }
     if (st == STATUS_OK && touches_target(self)) {
         st = send_action(self, &self->target, ACTION(LOOK));
-        if (st == STATUS_OK && !is_superseded(self)) { st = overwrite(self); }
+        if (st == STATUS_OK && !is_superseded(self) && !has_nothing_to_undo(self)) {
+            st = overwrite(self);
+        }
     }
     return st == STATUS_OK ? clean_up(self) : st;
 }
@@ -339,6 +398,11 @@ static enum status run_phases(struct run *self) {
 static enum cli_exit conclude(struct run *self) {
     const char *surprise = NULL;
     self->report.aborted = !is_finished(self);
+    self->report.range = range_of(self);
+    if (self->report.aborted && self->refusal.status != STATUS_OK) {
+        cli_warn(self->cli, "the restore was aborted, and changed nothing");
+        return cli_fail_err(self->cli, &self->refusal, NULL);
+    }
     if (is_superseded(self)) {
         surprise = "a later restore has superseded this one; its staging keyspace is now deleted";
     } else if (self->report.aborted != self->spec->abort) {

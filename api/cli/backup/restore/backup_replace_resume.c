@@ -4,6 +4,7 @@
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/backup/restore/backup_restore.h"
 #include "api/cli/backup/staging/backup_staging.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/cluster_version.h"
@@ -67,6 +68,21 @@ static void abandon(const struct backup_restore *spec, const struct session *tar
                                          .flags = BACKUP_PLAN_ABANDONED};
 }
 
+// A command that names a source or a prefix must cover the same keys as the unfinished restore.
+static enum status check_range(const struct cli *cli, const struct backup_restore *spec,
+                               const struct backup_staging *staging, struct err *err) {
+    const struct backup_scope *range = &staging->progress.range;
+    const bool has_prefix = (staging->plan.flags & BACKUP_PLAN_PREFIX) != 0;
+    if (backup_scope_is_all(&spec->range) ? !has_prefix || cli->args.operand_count == 0
+                                          : (has_prefix && backup_scope_is_all(range)) ||
+                                                backup_scopes_equal(&spec->range, range)) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_ALREADY_EXISTS, "the unfinished restore of %.63s has %s %.100s",
+                   spec->into, has_prefix ? "the prefix" : "no",
+                   has_prefix ? key_quote(backup_scope_start(range)) : "prefix");
+}
+
 static enum status check(const struct backup_restore *spec, uint64_t timestamp,
                          const struct backup_plan *plan, struct err *err) {
     char text[TEXT_SIZE];
@@ -87,16 +103,11 @@ static enum status check(const struct backup_restore *spec, uint64_t timestamp,
 }
 
 static enum cli_exit take_over(struct cli *cli, const struct backup_restore *spec,
-                               uint64_t timestamp, const struct session *target,
-                               struct backup_staging *staging) {
-    struct err err = {0};
+                               const struct session *target, struct backup_staging *staging) {
     if (staging->id == 0 || shard_is_home(staging->id)) {
         return backup_home_abort(cli, spec, target, staging);
     }
     if (!staging->sealed) { abandon(spec, target, staging); }
-    if (!spec->abort && check(spec, timestamp, &staging->plan, &err) != STATUS_OK) {
-        return backup_replace_fail(cli, spec, target, staging, &err);
-    }
     return backup_replace(cli, spec, target, staging);
 }
 
@@ -112,12 +123,18 @@ bool backup_replace_take_over(struct cli *cli, const struct backup_restore *spec
     enum status st = backup_keyspace_id(&target, spec->into, &target.keyspace, &err);
     if (st == STATUS_OK) { st = backup_staging_find(&target, spec->into, &staging, &err); }
     target.notice = NULL;
-    const bool handled = st != STATUS_OK || staging.sealed || spec->abort;
+    const bool is_refused = st == STATUS_OK && staging.sealed && !spec->abort &&
+                            (check_range(cli, spec, &staging, &err) != STATUS_OK ||
+                             check(spec, timestamp, &staging.plan, &err) != STATUS_OK);
+    const bool handled =
+        st != STATUS_OK || is_refused || (staging.sealed && !staging.filling) || spec->abort;
     if (st != STATUS_OK) {
         *out_exit =
             cli_fail_err(cli, &err, backup_is_unavailable(st) ? BACKUP_RESTORE_LOST_SHARD : NULL);
+    } else if (is_refused) {
+        *out_exit = backup_replace_fail(cli, spec, &target, &staging, &err);
     } else if (handled) {
-        *out_exit = take_over(cli, spec, timestamp, &target, &staging);
+        *out_exit = take_over(cli, spec, &target, &staging);
     }
     session_close(&target);
     return handled;

@@ -9,7 +9,9 @@
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/homes/backup_homes.h"
 #include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/restore/backup_restore_internal.h"
 #include "api/cli/backup/staging/backup_staging.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"
@@ -81,6 +83,7 @@ struct restoring {
     bool in_place;
     struct backup_mode mode;
     struct backup_home_peers *peers;  // NULL unless homes are merged or created
+    struct backup_restore narrowed;   // the spec, once it has sources for its range
     struct backup_report report;
     char name[BACKUP_NAME_SIZE];
     struct backup_row row;  // at which the source stands
@@ -92,6 +95,10 @@ struct restoring {
 };
 
 // --- The keyspace
+
+static bool has_prefix(const struct restoring *self) {
+    return !backup_scope_is_all(&self->spec->range);
+}
 
 static const json_t *placement(const struct restoring *self) {
     if (self->spec->ignore_policy) { return NULL; }
@@ -110,8 +117,9 @@ static enum status create(struct restoring *self) {
         request.options =
             backup_definition_provenance(&self->session, self->spec->of->definition, &options);
     }
-    request.splits = mem_alloc_array(self->spec->of->cut_count + 1, sizeof(*request.splits));
-    request.n_splits = backup_staging_split_keys(self->spec->of, 1, request.splits);
+    const struct backup_manifest source = backup_scope_cuts(&self->spec->range, self->spec->of);
+    request.splits = mem_alloc_array(source.cut_count + 1, sizeof(*request.splits));
+    request.n_splits = backup_staging_split_keys(&source, 1, request.splits);
     const enum status st =
         backup_definition_create(self->cli, &self->session, placement(self), request, &self->err);
     mem_free(request.splits);
@@ -230,6 +238,48 @@ static enum status find_target(struct restoring *self) {
     return STATUS_OK;
 }
 
+static enum status check_kind(struct restoring *self, uint32_t target, bool to_homes) {
+    const uint32_t source = self->spec->of->keyspace_id;
+    const char *conflict = NULL;
+    if (!has_prefix(self) && !self->spec->previews) { return STATUS_OK; }
+    if (self->session.cluster_version < CLUSTER_VERSION_FENCE) {
+        conflict = "requires cluster version 11: run `lightcone cluster upgrade`";
+    } else if (to_homes || shard_is_home(source)) {
+        conflict = "cannot be used with an active-active keyspace, which is restored only as a "
+                   "whole; restore it under a new name, and copy the rows that you need";
+    } else if (has_prefix(self) && (shard_has_records(source) || shard_has_records(target))) {
+        conflict = "cannot be used with an etcd keyspace, whose leases lie outside any prefix; "
+                   "restore it under a new name, and copy the keys that you need";
+    } else if (has_prefix(self) && target != 0 && self->spec->replicas != 0) {
+        conflict = "keeps the target's settings: omit --replicas";
+    }
+    return conflict == NULL ? STATUS_OK
+                            : err_set(&self->err, STATUS_FAILED_PRECONDITION, "%s %s",
+                                      has_prefix(self) ? "--prefix" : "--plan", conflict);
+}
+
+// Limits the sources to the prefix, and checks what can be known before anything is written.
+static enum status narrow(struct restoring *self) {
+    const struct backup_restore *spec = self->spec;
+    const struct backup_prefix_check check = {&self->target,       spec->into, &spec->range,
+                                              spec->of->timestamp, UINT64_MAX, spec->keep_effects};
+    struct backup_row first = {0};
+    self->narrowed = *spec;
+    self->narrowed.rows = backup_scope_rows(&spec->range, spec->rows);
+    if (spec->records != NULL) {
+        self->narrowed.records = backup_scope_records(&spec->range, spec->records, self->in_place);
+    }
+    self->spec = &self->narrowed;
+    enum status st = self->in_place ? backup_prefix_check(&check, &self->err) : STATUS_OK;
+    if (st == STATUS_OK) { st = backup_scope_peek(self->narrowed.rows, &first, &self->err); }
+    if (st != STATUS_OK || first.key.size > 0 || spec->allow_empty) { return st; }
+    return err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                   "keyspace %s had no keys with prefix %.60s at %s: check both, or use "
+                   "--allow-empty",
+                   spec->of->keyspace, key_quote(backup_scope_start(&spec->range)),
+                   text_format_timestamp(spec->of->timestamp, (char[TEXT_SIZE]){0}));
+}
+
 static enum status choose_kind(struct restoring *self, struct backup_homes *out_regions) {
     const struct backup_restore *spec = self->spec;
     struct session target = self->session;
@@ -237,6 +287,7 @@ static enum status choose_kind(struct restoring *self, struct backup_homes *out_
     if (st == STATUS_OK && spec->replace) {
         st = backup_keyspace_id(&self->session, spec->into, &target.keyspace, &self->err);
     }
+    if (st == STATUS_OK) { st = check_kind(self, target.keyspace, out_regions->count > 0); }
     if (st != STATUS_OK) { return st; }
     return choose_mode(spec, &target, out_regions->count > 0, &self->mode, &self->err);
 }
@@ -332,7 +383,7 @@ static enum status ask_time(struct restoring *self) {
 // Moves the source from its beginning to the first row that the keyspace should have and has not.
 // *out_equal: there is none, and the keyspace has no other rows.
 static enum status compare(struct restoring *self, bool *out_equal) {
-    struct backup_source *there = backup_live_open(&self->session, NULL, SLICE_EMPTY);
+    struct backup_source *there = backup_scope_open_staged(&self->spec->range, &self->session);
     struct backup_row row = {0};
     enum status st = step(self);
     if (st == STATUS_OK) { st = there->next(there, &row, &self->err); }
@@ -407,7 +458,7 @@ static enum status read_back(struct restoring *self) {
         self->ending = self->ended = 0;
         st = compare(self, &equal);
     } else {
-        struct backup_source *there = backup_live_open(&self->session, NULL, SLICE_EMPTY);
+        struct backup_source *there = backup_scope_open_staged(&self->spec->range, &self->session);
         struct digest found;
         st = backup_source_drain(self->cli, there, &found, &self->err);
         equal = backup_digests_equal(&found, &self->written);
@@ -494,7 +545,8 @@ static struct backup_plan plan_of(const struct restoring *self) {
             (uint8_t)(BACKUP_PLAN_INCLUDE_LOCKS + spec->keep_effects * BACKUP_PLAN_KEEP_EFFECTS +
                       self->foreign * BACKUP_PLAN_FOREIGN +
                       spec->ignore_policy * BACKUP_PLAN_IGNORE_POLICY +
-                      spec->all * BACKUP_PLAN_ALL + spec->latest * BACKUP_PLAN_LATEST),
+                      spec->all * BACKUP_PLAN_ALL + spec->latest * BACKUP_PLAN_LATEST +
+                      (self->in_place && has_prefix(self)) * BACKUP_PLAN_PREFIX),
         .replicas = (uint8_t)spec->replicas,
         .retention_ms = of->retention_ms,
         .ttl_ms = of->ttl_ms,
@@ -504,10 +556,41 @@ static struct backup_plan plan_of(const struct restoring *self) {
         .source = backup_staging_source(of)};
 }
 
-static enum cli_exit restore(struct restoring *self) {
+// In place, the progress row seals the staging keyspace. A new keyspace must not keep it.
+static enum status end_progress(struct restoring *self) {
+    const struct backup_progress progress = {self->spec->range, true, self->written.rows,
+                                             self->ended, self->written.bytes};
+    return self->in_place ? backup_progress_write(&self->session, &progress, &self->err)
+                          : backup_progress_delete(&self->session, &self->err);
+}
+
+static enum status fill(struct restoring *self) {
+    const struct backup_scope *range = &self->spec->range;
+    const struct backup_plan plan = plan_of(self);
     const struct pipeline_options options = {
         .outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS, .yields = self->spec->rate != 0};
     struct pipeline *pipeline = NULL;
+    enum status st = STATUS_OK;
+    if (has_prefix(self)) {
+        st = backup_staging_claim(&self->session, range, self->in_place ? &plan : NULL, &self->err);
+    }
+    if (st == STATUS_OK && self->spec->replace && !self->in_place) {
+        st = backup_resume_record(&self->session, plan, &self->err);
+    }
+    if (st == STATUS_OK) { st = pass_what_is_there(self); }
+    if (st == STATUS_OK) {
+        st = bulk_create(self->cli, &self->session, options, &pipeline, &self->err);
+    }
+    if (st == STATUS_OK) { st = write_rest(self, pipeline); }
+    if (st == STATUS_OK) { st = read_back(self); }
+    if (st == STATUS_OK) { st = backup_prefix_check_staged(range, &self->session, &self->err); }
+    if (st == STATUS_OK) { st = add_contents(self); }
+    if (st == STATUS_OK && has_prefix(self) && !self->in_place) { st = end_progress(self); }
+    if (st == STATUS_OK) { st = give_settings_and_name(self); }
+    return st == STATUS_OK && has_prefix(self) && self->in_place ? end_progress(self) : st;
+}
+
+static enum cli_exit restore(struct restoring *self) {
     struct backup_homes regions = {0};
     enum status st = check_name(self);
     if (st == STATUS_OK) { st = choose_kind(self, &regions); }
@@ -520,22 +603,16 @@ static enum cli_exit restore(struct restoring *self) {
         return backup_home_restore(self->cli, self->peers, &self->session, &regions);
     }
     if (st == STATUS_OK) { st = find_target(self); }
+    if (st == STATUS_OK && has_prefix(self)) { st = narrow(self); }
+    if (st == STATUS_OK && self->spec->previews) {
+        return backup_preview(self->cli, self->spec, &self->target, self->foreign);
+    }
     if (st == STATUS_OK && self->spec->resume) {
         st = backup_resume_check(self->cli, &self->target, self->spec, &self->err);
     }
     if (st == STATUS_OK) { st = open_keyspace(self); }
     if (self->session.keyspace == 0) { return cli_fail_err(self->cli, &self->err, NULL); }
-    if (st == STATUS_OK && self->spec->replace && !self->in_place) {
-        st = backup_resume_record(&self->session, plan_of(self), &self->err);
-    }
-    if (st == STATUS_OK) { st = pass_what_is_there(self); }
-    if (st == STATUS_OK) {
-        st = bulk_create(self->cli, &self->session, options, &pipeline, &self->err);
-    }
-    if (st == STATUS_OK) { st = write_rest(self, pipeline); }
-    if (st == STATUS_OK) { st = read_back(self); }
-    if (st == STATUS_OK) { st = add_contents(self); }
-    if (st == STATUS_OK) { st = give_settings_and_name(self); }
+    if (st == STATUS_OK) { st = fill(self); }
     struct backup_staging staging = {self->session.keyspace, .plan = plan_of(self)};
     memcpy(staging.name, self->name, sizeof(staging.name));
     if (st != STATUS_OK) {
@@ -552,7 +629,9 @@ static enum cli_exit restore(struct restoring *self) {
 
 enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *spec) {
     struct restoring self = {
-        .cli = cli, .spec = spec, .report.locks.timestamp = spec->of->timestamp};
+        .cli = cli,
+        .spec = spec,
+        .report = {.locks.timestamp = spec->of->timestamp, .range = &spec->range}};
     enum cli_exit exit = CLI_OK;
     if (backup_replace_take_over(cli, spec, spec->of->timestamp, &exit)) { return exit; }
     exit = session_open(cli, &(struct session_options){.raw = true}, &self.session);
@@ -560,6 +639,8 @@ enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *spec)
     buf_init(&self.record, TEXT_BUF_MAX);
     exit = restore(&self);
     buf_deinit(&self.record);
+    if (self.narrowed.rows != NULL) { self.narrowed.rows->close(self.narrowed.rows); }
+    if (self.narrowed.records != NULL) { self.narrowed.records->close(self.narrowed.records); }
     backup_home_peers_close(self.peers);
     backup_locks_reset(&self.report.locks);
     json_decref(self.report.other_homes);

@@ -6,6 +6,8 @@
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/backup/staging/backup_staging.h"
 
+enum { BACKUP_RESOLVED_INTERVAL_MS = 200, BACKUP_WATCH_WAIT_MS = 120000 };
+
 // --- The keys that a restore has to look at: a bounded list, or else all keys.
 // Invariants: a list that outgrows its bound is dropped, and stands for all keys from then on.
 // Ownership:  keys are copied. A source borrows the list, which must not change meanwhile.
@@ -22,9 +24,10 @@ void backup_keys_add(struct backup_keys *self, struct slice key);
 void backup_keys_set_all(struct backup_keys *self);
 bool backup_keys_are_all(const struct backup_keys *self);
 
-// Opens the rows with these keys, as backup_live_open does. The client must belong to a restore's
-// run: other point reads return no types.
-struct backup_source *backup_keys_open(struct backup_keys *self, const struct session *session,
+// Opens the rows with these keys, which lie in the range, as backup_live_open does. The client must
+// belong to a restore's run: other point reads return no types.
+struct backup_source *backup_keys_open(struct backup_keys *self, const struct backup_scope *range,
+                                       const struct session *session,
                                        struct backup_manifest *snapshot);
 
 // --- Compares two keyspaces, and makes one equal to the other.
@@ -37,7 +40,8 @@ struct backup_diff {
     const struct session *from;
     struct backup_manifest *snapshot;  // of `from`; NULL = its newest rows
     const struct session *to;
-    struct backup_keys *keys;    // to compare
+    struct backup_keys *keys;  // to compare
+    const struct backup_scope *range;
     struct backup_locks *locks;  // NULL = locks are rows like any other
     bool drops_locks;            // marked locks of `from` always differ, and are written as absent
     uint64_t rate;               // of writes; 0 = no limit
@@ -49,3 +53,57 @@ NODISCARD enum status backup_diff_list(struct backup_diff *self, struct backup_k
                                        struct err *err);
 // Writes the rows that differ, and reads them back. CORRUPT: they still differ.
 NODISCARD enum status backup_diff_write(struct backup_diff *self, struct err *err);
+
+// Gets a key that would be written, and whether it has a row before and after.
+typedef void (*backup_change_fn)(void *ctx, struct slice key, bool exists, bool remains);
+// Compares `rows` with the range of `to`, whose keyspace may be 0. Needs no `from` or `keys`.
+NODISCARD enum status backup_diff_preview(struct backup_diff *self, struct backup_source *rows,
+                                          backup_change_fn visit, void *ctx, struct err *err);
+
+// --- Makes the messages of a range agree with its restored rows.
+// Invariants: the functions may be repeated while the target is fenced.
+
+struct backup_outbox {
+    const struct session *target;
+    const char *name;
+    const struct backup_scope *range;
+    uint64_t timestamp;     // that is restored
+    uint64_t undone_until;  // later messages stay pending
+    bool foreign;           // as in the plan
+    bool only_counts;
+    // Read-only.
+    bool has_topics;
+    uint64_t dead_letters;
+    uint64_t requeued;
+};
+
+// Dead-letters the messages of undone commits, and requeues those of commits that come back.
+NODISCARD enum status backup_outbox_undo(struct backup_outbox *self, struct err *err);
+// Counts the saved messages that become pending.
+NODISCARD enum status backup_outbox_count(struct backup_outbox *self, struct backup_source *records,
+                                          struct err *err);
+
+// --- Refuses a prefix whose restore would leave the other keys inconsistent with it.
+// See:        tests/cluster/backup/prefix_test.py
+
+struct backup_prefix_check {
+    const struct session *target;
+    const char *name;
+    const struct backup_scope *range;
+    // The commits in (after, until] are undone.
+    uint64_t after;
+    uint64_t until;
+    bool keeps_messages;
+};
+
+// FAILED_PRECONDITION: the range cuts through a collection with indexes, or an undone commit has a
+// pending message outside it.
+NODISCARD enum status backup_prefix_check(const struct backup_prefix_check *self, struct err *err);
+// FAILED_PRECONDITION: the staged rows include the indexes of a partial collection.
+NODISCARD enum status backup_prefix_check_staged(const struct backup_scope *range,
+                                                 const struct session *staging, struct err *err);
+
+// --- Prints what a restore would change, or reports the failure. The target's keyspace may be 0.
+
+enum cli_exit backup_preview(struct cli *cli, const struct backup_restore *spec,
+                             const struct session *target, bool foreign);

@@ -88,7 +88,7 @@ static bool may_be_resumed(const struct session *session, const struct backup_re
 
 static enum cli_exit restore(struct cli *cli, const struct session *source,
                              struct backup_restore spec, uint64_t at) {
-    struct backup_manifest moment = {.timestamp = at, .pin = at};
+    struct backup_manifest moment = {.timestamp = at, .pin = spec.previews ? 0 : at};
     struct err err = {0};
     struct err refusal = {0};
     spec.of = &moment;
@@ -102,12 +102,14 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
     }
     // The keyspace exists now. If it has rows, "now" may come from a clock that is behind.
     const char *time = args_text(&cli->args, "at");
-    if (st == STATUS_OK && !spec.allow_empty && time != NULL && strcmp(time, "now") == 0) {
-        st = is_empty(source, NULL, &spec.allow_empty, &err);
+    bool existed = spec.allow_empty || !backup_scope_is_all(&spec.range);  // checked later
+    if (st == STATUS_OK && !existed && time != NULL && strcmp(time, "now") == 0) {
+        st = is_empty(source, NULL, &existed, &err);
     }
-    if (st == STATUS_OK && !spec.allow_empty) { st = check_existed(source, &moment, &err); }
+    if (st == STATUS_OK && !existed) { st = check_existed(source, &moment, &err); }
     if (st == STATUS_OK) { st = backup_home_read_progress(source, &moment, &err); }
     spec.rows = backup_live_open(source, &moment, SLICE_EMPTY);
+    backup_live_limit(spec.rows, backup_scope_start(&spec.range), backup_scope_end(&spec.range));
     // Messages stay with the source, whose consumers keep delivering them.
     struct backup_manifest outbox = {.timestamp = moment.timestamp};
     struct backup_source *records = backup_records_of(source, &outbox);
@@ -124,7 +126,7 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
     spec.rows->close(spec.rows);
     outcomes->close(outcomes);
     records->close(records);
-    if (exit == CLI_OK || !may_be_resumed(source, &spec)) {
+    if (exit == CLI_OK || spec.previews || !may_be_resumed(source, &spec)) {
         (void)!retain_release(source, moment.pin, &err);  // otherwise it expires
     }
     backup_manifest_deinit(&moment);

@@ -4,7 +4,10 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 lightcone_cc_library(
     name = "staging",
     srcs = glob(["*.c"]),
-    hdrs = ["backup_staging.h"],
+    hdrs = [
+        "backup_scope.h",
+        "backup_staging.h",
+    ],
     visibility = ["//api/cli:__subpackages__"],
     deps = [
         "//api/cli/backup/format",
@@ -16,6 +19,7 @@ lightcone_cc_library(
         "//dataplane/base:lock_value",
         "//dataplane/codec",
         "//dataplane/hlc",
+        "//dataplane/shard",
         "//txn/command",
     ],
 )

@@ -55,6 +55,17 @@ static enum status amend_page(const struct session *session, struct backup_effec
                   : STATUS_OK;
 }
 
+static void visit_page(struct backup_effects *effects, const char *topic,
+                       const Lightcone__V1__OutboxShowResponse *page, pthread_mutex_t *lock) {
+    (void)pthread_mutex_lock(lock);
+    for (size_t i = 0; i < page->n_effects; i++) {
+        if (!is_chosen(effects, page->effects[i])) { continue; }
+        effects->visit(effects->ctx, topic, page->effects[i]);
+        effects->amended++;
+    }
+    (void)pthread_mutex_unlock(lock);
+}
+
 static enum status amend_topic(const struct session *session, struct backup_effects *effects,
                                char *topic, const struct fan_range *range, struct err *err) {
     ARENA_SCOPE;
@@ -73,16 +84,33 @@ static enum status amend_topic(const struct session *session, struct backup_effe
         if (page == NULL) { return err->status; }
         arena_release(mark, page);
         request.resume = page->resume;
-        st = amend_page(session, effects, topic, page, err);
+        if (effects->visit != NULL) {
+            visit_page(effects, topic, page, range->lock);
+        } else {
+            st = amend_page(session, effects, topic, page, err);
+        }
     } while (st == STATUS_OK && request.resume.len > 0);
     return st;
 }
 
-static enum status amend_range(void *ctx, const struct fan_range *range, struct err *err) {
+// Returns false if nothing is left.
+static bool narrow(struct fan_range *self, const struct backup_scope *to) {
+    const struct slice start = backup_scope_start(to);
+    const struct slice end = backup_scope_end(to);
+    if (slice_compare(start, self->start) > 0) { self->start = start; }
+    if (end.size > 0 && (self->end.size == 0 || slice_compare(end, self->end) < 0)) {
+        self->end = end;
+    }
+    return self->end.size == 0 || slice_compare(self->start, self->end) < 0;
+}
+
+static enum status amend_range(void *ctx, const struct fan_range *shards, struct err *err) {
     const struct amending *self = ctx;
+    struct fan_range range = *shards;
     enum status st = STATUS_OK;
+    if (self->effects->range != NULL && !narrow(&range, self->effects->range)) { return st; }
     for (size_t i = 0; i < self->list->n_topics && st == STATUS_OK; i++) {
-        st = amend_topic(self->session, self->effects, self->list->topics[i]->name, range, err);
+        st = amend_topic(self->session, self->effects, self->list->topics[i]->name, &range, err);
     }
     return st;
 }

@@ -44,7 +44,7 @@ enum status backup_plan_decode(struct slice note, struct backup_plan *out, struc
         it->source = codec_get_u32(&r);
         it->until = codec_get_u64(&r);
     }
-    if (codec_finish(&r) != STATUS_OK || plan.flags > BACKUP_PLAN_FLAGS) {
+    if (codec_finish(&r) != STATUS_OK) {
         return err_set(err, STATUS_NOT_SUPPORTED,
                        "the restore was started by another program, or by a newer release");
     }

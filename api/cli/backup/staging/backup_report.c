@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/json_text.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/plural.h"
 
@@ -54,6 +55,7 @@ enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore
         if (!args_has(args, option->name) || is_time) { continue; }
         add_option(&hint, args, option);
     }
+    if (cli->tuples) { text_add_string(&hint, " --tuples"); }
     text_addf(&hint, "%s; lightcone backup restore --into %s --abort",
               spec->resume ? "" : " --resume", spec->into);
     const enum cli_exit exit = cli_fail_err(cli, err, text_string(&hint));
@@ -169,11 +171,16 @@ static void print_homes(struct cli *cli, const char *name, const struct backup_r
                   text_format_timestamp(report->previous, (char[TEXT_SIZE]){0}));
 }
 
+static bool has_prefix(const struct backup_report *report) {
+    return report->range != NULL && !backup_scope_is_all(report->range);
+}
+
 static void print_in_place(struct cli *cli, const struct backup_report *report) {
     char text[TEXT_SIZE];
     (void)fprintf(cli->out, "rows changed: %" PRIu64 "; unavailable for %s\n", report->rows_changed,
                   units_format_duration(report->fenced_us * 1000, text));
-    (void)fprintf(cli->out, "to undo this restore, use --from live --at %s\n",
+    (void)fprintf(cli->out, "to undo this restore, use %s--from live --at %s\n",
+                  has_prefix(report) ? "the same --prefix and " : "",
                   text_format_timestamp(report->previous, text));
     print_dead_letters(cli, report);
 }
@@ -181,8 +188,10 @@ static void print_in_place(struct cli *cli, const struct backup_report *report) 
 static void print_text(struct cli *cli, const struct backup_restore *spec,
                        const struct backup_plan *plan, const struct backup_report *report) {
     char text[TEXT_SIZE];
-    (void)fprintf(cli->out, "keyspace %s: %" PRIu64 " row%s, restored from %s as of %s\n",
+    (void)fprintf(cli->out, "keyspace %s: %" PRIu64 " row%s%s%s, restored from %s as of %s\n",
                   spec->into, plan->rows, plural(plan->rows),
+                  has_prefix(report) ? " with prefix " : "",
+                  has_prefix(report) ? key_quote(backup_scope_start(report->range)) : "",
                   spec->of != NULL ? spec->of->keyspace : "the source",
                   text_format_timestamp(plan->timestamp, text));
     if (plan->rows_expired > 0) {
@@ -194,13 +203,16 @@ static void print_text(struct cli *cli, const struct backup_restore *spec,
     backup_locks_print(&report->locks, cli->out);
 }
 
-static json_t *to_json(const struct backup_restore *spec, const struct backup_plan *plan,
-                       const struct backup_report *report) {
+static json_t *to_json(const struct cli *cli, const struct backup_restore *spec,
+                       const struct backup_plan *plan, const struct backup_report *report) {
     json_t *object = json_object();
     cli_json_string(object, "keyspace", spec->into);
     if (report->aborted) {
         cli_json_bool(object, "aborted", true);
         return object;
+    }
+    if (has_prefix(report)) {
+        key_add_json(cli, object, "prefix", backup_scope_start(report->range));
     }
     cli_json_string(object, "backup",
                     spec->of != NULL && spec->of->id[0] != '\0' ? spec->of->id : NULL);
@@ -239,7 +251,7 @@ static json_t *to_json(const struct backup_restore *spec, const struct backup_pl
 void backup_report_print(struct cli *cli, const struct backup_restore *spec,
                          const struct backup_plan *plan, const struct backup_report *report) {
     if (cli->format == CLI_JSON) {
-        cli_print_json(cli, to_json(spec, plan, report));
+        cli_print_json(cli, to_json(cli, spec, plan, report));
     } else if (report->aborted) {
         (void)fprintf(cli->out, "keyspace %s: restore aborted\n", spec->into);
     } else {

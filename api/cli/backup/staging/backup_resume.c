@@ -100,6 +100,23 @@ enum status backup_resume_check_new(const struct session *session,
                    spec->into, text_format_timestamp(last.plan.timestamp, text));
 }
 
+// A new restore must not take the place of one that has a prefix. The other staging keyspace may be
+// unavailable, as when a swap replaces a keyspace that has lost a shard.
+static bool has_prefix(const struct session *session, json_t *unfinished) {
+    for (void *it = json_object_iter(unfinished); it != NULL;
+         it = json_object_iter_next(unfinished, it)) {
+        struct backup_progress progress;
+        struct err err;
+        uint32_t id = 0;
+        if (backup_keyspace_id(session, json_object_iter_key(it), &id, &err) == STATUS_OK &&
+            id != 0 && backup_progress_read(session, id, &progress, &err) == STATUS_OK &&
+            !backup_scope_is_all(&progress.range)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum status backup_resume_check(struct cli *cli, const struct session *target,
                                 const struct backup_restore *spec, struct err *err) {
     json_t *unfinished = backup_staging_list(target, spec->into, err);
@@ -107,7 +124,8 @@ enum status backup_resume_check(struct cli *cli, const struct session *target,
     const bool starts = !has_begun(unfinished, *spec, spec->of->timestamp);
     const char *other = starts ? json_object_iter_key(json_object_iter(unfinished)) : NULL;
     enum status st = STATUS_OK;
-    if (other != NULL && (spec->relative || (shard_is_home(target->keyspace) && !spec->all))) {
+    if (other != NULL && (spec->relative || (shard_is_home(target->keyspace) && !spec->all) ||
+                          has_prefix(target, unfinished))) {
         st = err_set(
             err, STATUS_ALREADY_EXISTS,
             "the unfinished restore has a different time, source or options: use the original "

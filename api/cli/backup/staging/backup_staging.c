@@ -3,9 +3,11 @@
 
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
+#include "api/cli/base/text.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/operation.h"
 #include "api/cli/session/retain.h"
+#include "api/client/admin.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/cluster_version.h"
 
@@ -15,7 +17,7 @@
 
 #define PREFIX "restoring-%.40s-"
 enum { HASH_DIGITS = 8, NAME_KEPT = 40, CUTS_MAX = 4095, CUTS_SIZE_MAX = 900 << 10 };
-enum { SWAP = 1, INCLUDE_LOCKS = 2, KEEP_EFFECTS = 4, REPLICAS = 8, OPTIONS_END = 64 };
+enum { SWAP = 1, INCLUDE_LOCKS = 2, KEEP_EFFECTS = 4, REPLICAS = 8, RANGE = 64, OPTIONS_END = 128 };
 enum { PIN_WAIT_MS = 3000 };
 
 static uint32_t hash_of(const char *into, const char *source, uint64_t timestamp) {
@@ -30,6 +32,7 @@ void backup_staging_name(const struct backup_restore *spec, char out[BACKUP_NAME
                              spec->keep_effects * KEEP_EFFECTS) +
                   spec->replicas * REPLICAS;
     }
+    if (!backup_scope_is_all(&spec->range)) { number += RANGE; }
     (void)snprintf(out, BACKUP_NAME_SIZE, PREFIX "%08" PRIx32, spec->into, number);
 }
 
@@ -94,6 +97,56 @@ json_t *backup_staging_list(const struct session *session, const char *target, s
     return found;
 }
 
+static enum status store_plan(const struct session *staging, const struct backup_plan *plan,
+                              struct err *err) {
+    ARENA_SCOPE;
+    Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
+    Lightcone__V1__KeyspaceFenceResponse *fence = NULL;
+    struct backup_plan stored;
+    struct buf note;
+    buf_init(&note, TEXT_BUF_MAX);
+    backup_plan_encode(plan, &note);
+    request.keyspace_id = staging->keyspace;
+    request.action = LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_FENCE;
+    request.restore = shard_restore_id(staging->keyspace);
+    request.note = (ProtobufCBinaryData){note.size, note.data};
+    enum status st = retain_fence(staging, &request, &fence, err);
+    buf_deinit(&note);
+    if (st != STATUS_OK) { return st; }
+    st = backup_plan_decode(slice_make(fence->note.data, fence->note.len), &stored, err);
+    if (st != STATUS_OK) { return st; }
+    if ((stored.flags & BACKUP_PLAN_PREFIX) == 0 || stored.target != plan->target ||
+        stored.source != plan->source) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "this restore was aborted, or was started for another keyspace");
+    }
+    // The staged messages are later read as of this fence.
+    if ((stored.flags & BACKUP_PLAN_FOREIGN) != 0 && fence->frozen < plan->timestamp) {
+        return err_set(err, STATUS_CLOCK_AHEAD,
+                       "the backup is ahead of the cluster's time: abort, and correct the clocks");
+    }
+    lc_set_restore(staging->client, request.restore, fence->run);
+    return STATUS_OK;
+}
+
+enum status backup_staging_claim(const struct session *staging, const struct backup_scope *range,
+                                 const struct backup_plan *plan, struct err *err) {
+    struct backup_progress progress;
+    enum status st = plan != NULL ? store_plan(staging, plan, err) : STATUS_OK;
+    if (st == STATUS_OK) { st = backup_progress_read(staging, staging->keyspace, &progress, err); }
+    if (st != STATUS_OK) { return st; }
+    if (backup_scope_is_all(&progress.range)) {
+        progress.range = *range;
+        return backup_progress_write(staging, &progress, err);
+    }
+    if (!backup_scopes_equal(&progress.range, range)) {
+        return err_set(err, STATUS_ALREADY_EXISTS, "this restore was started with another prefix");
+    }
+    return progress.filled
+               ? err_set(err, STATUS_ALREADY_EXISTS, "another process has continued this restore")
+               : STATUS_OK;
+}
+
 // Sets *out if the keyspace is fenced by a restore, or is a sealed staging keyspace.
 static enum status look(const struct session *session, uint32_t keyspace,
                         struct backup_staging *out, struct err *err) {
@@ -113,6 +166,9 @@ static enum status look(const struct session *session, uint32_t keyspace,
         out->id = keyspace - shard_restore_id(keyspace) + fence->restore;
         st = backup_plan_decode(slice_make(fence->note.data, fence->note.len), &out->plan, err);
         out->sealed = out->plan.target != out->id;
+        out->filling = keyspace != session->keyspace &&
+                       (out->plan.flags & BACKUP_PLAN_PREFIX) != 0 &&
+                       fence->decision == LIGHTCONE__V1__FENCE_DECISION__FENCE_DECISION_NONE;
         // A restore into new homes has only paused this keyspace.
         if (shard_is_home(out->plan.target)) { *out = (struct backup_staging){0}; }
     }
@@ -159,6 +215,10 @@ static enum status search(const struct session *target, const char *name,
         }
         if (it->id == out->id) { (void)backup_home_base(it->name, out->name); }
     }
+    if (st == STATUS_OK && out->name[0] != '\0' && (out->plan.flags & BACKUP_PLAN_PREFIX) != 0) {
+        st = backup_progress_read(target, out->id, &out->progress, err);
+        out->filling &= !out->progress.filled;
+    }
     return st;
 }
 
@@ -182,13 +242,33 @@ static void match_pins(const Lightcone__V1__ShardRetainResponse *shard, uint32_t
     for (size_t i = 0; i < shard->n_pins; i++) {
         const uint32_t options = number - hash_of(spec->into, out->source, shard->pins[i]->id);
         if (options >= OPTIONS_END) { continue; }
+        out->has_range = (options & RANGE) != 0;
         out->staging = staging;
         out->timestamp = shard->pins[i]->id;
         spec->swap |= (options & SWAP) != 0;
         spec->include_locks |= (options & INCLUDE_LOCKS) != 0;
         spec->keep_effects |= (options & KEEP_EFFECTS) != 0;
-        if (spec->replicas == 0) { spec->replicas = options / REPLICAS; }
+        if (spec->replicas == 0) { spec->replicas = options % RANGE / REPLICAS; }
     }
+}
+
+static enum status adopt_range(const struct session *session, struct backup_unfinished *out,
+                               struct err *err) {
+    struct backup_progress progress = {0};
+    const enum status st =
+        out->has_range ? backup_progress_read(session, out->staging, &progress, err) : STATUS_OK;
+    if (st != STATUS_OK) { return st; }
+    const bool is_lost = out->has_range && backup_scope_is_all(&progress.range);
+    if (backup_scope_is_all(&out->spec.range)) {
+        out->spec.range = progress.range;
+        return is_lost ? err_set(err, STATUS_FAILED_PRECONDITION,
+                                 "the unfinished restore has a prefix: repeat it with --prefix")
+                       : STATUS_OK;
+    }
+    return is_lost || backup_scopes_equal(&out->spec.range, &progress.range)
+               ? STATUS_OK
+               : err_set(err, STATUS_ALREADY_EXISTS,
+                         "--prefix cannot change during a restore: omit it, or use --abort");
 }
 
 enum status backup_staging_find_live(const struct session *source, struct backup_unfinished *out,
@@ -204,7 +284,7 @@ enum status backup_staging_find_live(const struct session *source, struct backup
         const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
         if (is_named_for(it->name, out->spec.into)) { match_pins(shard, it->id, it->name, out); }
     }
-    return err->status;
+    return out->staging != 0 ? adopt_range(source, out, err) : err->status;
 }
 
 static uint64_t find_pin_in(const struct session *session, const Lightcone__V1__Keyspace *source,

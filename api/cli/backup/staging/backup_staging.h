@@ -6,6 +6,7 @@
 
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/staging/backup_scope.h"
 #include "api/cli/session/session.h"
 #include "dataplane/base/bytes.h"
 #include "dataplane/base/err.h"
@@ -34,6 +35,8 @@ struct backup_restore {
     bool all_homes;       // the source is an active-active keyspace, and not just this home of it
     json_t *other_homes;  // for the report of an in-place restore, as in backup_report
     const struct backup_key_list *concurrent;  // for the report: what the merge of homes left out
+    struct backup_scope range;
+    bool previews;  // --plan
     bool ignore_policy;
     bool strict;  // makes the new keyspace strict
     const char *into;
@@ -95,7 +98,9 @@ enum backup_plan_flag {
     BACKUP_PLAN_IGNORE_POLICY = 16,
     BACKUP_PLAN_ALL = 32,
     BACKUP_PLAN_LATEST = 64,
-    BACKUP_PLAN_FLAGS = 127,
+    // Stored before the fill, so that releases without --prefix refuse to continue. The staging
+    // keyspace has a backup_progress.
+    BACKUP_PLAN_PREFIX = 128,
 };
 
 enum { BACKUP_LINEAGE_MAX = 3 };  // what fits into the note of a fence
@@ -137,8 +142,16 @@ struct backup_staging {
     uint32_t id;                  // see shard_restore_id; 0 = none
     char name[BACKUP_NAME_SIZE];  // empty = it was deleted
     bool sealed;
-    struct backup_plan plan;  // if sealed
+    struct backup_plan plan;          // if sealed
+    struct backup_progress progress;  // with BACKUP_PLAN_PREFIX, unless it was deleted
+    bool filling;                     // it is sealed, but still needs its source
 };
+
+// Starts or continues to fill a staging keyspace with a range. For an in-place restore, it stores
+// the plan and gives the client a new run. `plan` is NULL otherwise.
+NODISCARD enum status backup_staging_claim(const struct session *staging,
+                                           const struct backup_scope *range,
+                                           const struct backup_plan *plan, struct err *err);
 
 void backup_staging_name(const struct backup_restore *spec, char out[BACKUP_NAME_SIZE]);
 // Shortens that name if it leaves no room for "@" and a region of this length.
@@ -161,6 +174,7 @@ struct backup_unfinished {
     struct backup_restore spec;  // gains the options of the first run
     uint32_t staging;            // 0 = none was found
     uint64_t timestamp;
+    bool has_range;  // private
 };
 // Finds the latest unfinished --from live with this source and spec, by its pin.
 NODISCARD enum status backup_staging_find_live(const struct session *source,
@@ -249,6 +263,10 @@ struct backup_effects {
     uint64_t after;
     uint64_t until;
     Lightcone__V1__Amendment amendment;
+    const struct backup_scope *range;  // of their keys; NULL = all
+    // If set, it gets the effects one at a time, and they are counted but not amended.
+    void (*visit)(void *ctx, const char *topic, const Lightcone__V1__WaitingEffect *effect);
+    void *ctx;
     size_t topic_count;        // read-only
     _Atomic uint64_t amended;  // read-only
 };
@@ -269,6 +287,7 @@ enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore
 // The counts are those of this run.
 struct backup_report {
     struct backup_locks locks;
+    const struct backup_scope *range;  // NULL = all keys
     bool in_place;
     bool aborted;
     bool has_topics;

@@ -53,7 +53,7 @@ static void test_backup_locks_are_recognised_on_either_side(void **state) {
 static void test_backup_plan_fits_a_fence_and_rejects_other_notes(void **state) {
     (void)state;
     const uint64_t ten_years_ms = 3660 * UINT64_C(86400000);
-    const struct backup_plan plan = {.flags = BACKUP_PLAN_FLAGS,
+    const struct backup_plan plan = {.flags = UINT8_MAX,
                                      .retention_ms = ten_years_ms,
                                      .ttl_ms = ten_years_ms,
                                      .rows = UINT64_MAX,
@@ -71,7 +71,7 @@ static void test_backup_plan_fits_a_fence_and_rejects_other_notes(void **state) 
         assert_int_equal(backup_plan_decode(slice_make(note.data, size), &read, &err),
                          STATUS_NOT_SUPPORTED);
     }
-    note.data[0]++;
+    assert_int_equal(buf_append(&note, SLICE_LITERAL("x")), STATUS_OK);
     assert_int_equal(backup_plan_decode(buf_slice(&note), &read, &err), STATUS_NOT_SUPPORTED);
     buf_deinit(&note);
 }
