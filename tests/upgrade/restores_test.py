@@ -4,6 +4,7 @@ import pathlib
 import subprocess
 import sys
 import unittest
+from unittest import mock
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster/backup"))
 
@@ -12,6 +13,18 @@ from versions import FORMER  # noqa: E402
 
 
 class HandoverTest(replace_test.ReplaceCase):
+    def test_a_restore_of_the_former_cli_is_resumed(self):
+        for step, source in ("fill", "live"), ("fill", "backup"), ("write", "live"):
+            self.setUp()
+            self.txn("put a0 good", "put z-last good")
+            self.command("backup create KS --to DIR")
+            live = self.spoil()
+            line = live if source == "live" else "backup restore DIR --into KS --replace"
+            with mock.patch.object(replace_test, "LIGHTCONE", FORMER[13].built("lightcone")):
+                self.kill_at(line + " --include-locks", step)
+            self.command("backup restore --into KS --resume" if source == "live" else line + " --include-locks --resume")
+            self.check_end(True)
+
     def test_the_former_cli_does_not_widen_a_prefix(self):
         for step in "fill", "write":
             self.setUp()

@@ -56,13 +56,9 @@ static bool is_relative(const struct args *args, const char *name) {
 }
 
 // Returns the spec without its source.
-static struct backup_restore spec_of(struct cli *cli) {
-    const struct args *args = &cli->args;
+static struct backup_restore spec_of(const struct args *args) {
     const char *until = args_text(args, "until");
-    struct backup_scope range;
-    (void)!backup_scope_parse(cli, &range);  // `run` has checked it
     return (struct backup_restore){
-        .range = range,
         .previews = args_flag(args, "plan"),
         .ignore_policy = args_flag(args, "ignore-policy"),
         .strict = args_flag(args, "strict"),
@@ -73,9 +69,9 @@ static struct backup_restore spec_of(struct cli *cli) {
         .replace = args_flag(args, "replace") || args->operand_count == 0,
         .abort = args_flag(args, "abort"),
         .swap = args_flag(args, "swap"),
-        .include_locks = args_flag(args, "include-locks"),
         .allow_empty = args_flag(args, "allow-empty"),
         .all = args_flag(args, "all"),
+        .replays = until != NULL,
         .latest = until != NULL && strcmp(until, "latest") == 0,
         .relative = is_relative(args, "at") || is_relative(args, "until"),
         .keep_effects = strcmp(args_text(args, "effects"), "keep") == 0};
@@ -98,33 +94,32 @@ static bool means_all_homes(const struct args *args, const struct backup_invento
     return false;
 }
 
-static enum cli_exit restore(struct cli *cli, const struct backup_inventory *inventory,
+static enum cli_exit restore(struct cli *cli, const struct backup_restore *spec,
                              const struct backup_manifest *of, struct backup_source *rows,
                              struct backup_source *records) {
-    struct backup_restore spec = spec_of(cli);
-    spec.inventory = inventory;
-    spec.base = backup_inventory_find(inventory, of->id);
-    spec.all_homes = means_all_homes(&cli->args, inventory, of);
-    spec.of = of;
-    spec.rows = rows;
-    spec.records = args_flag(&cli->args, "rows-only") ? NULL : records;
+    struct backup_restore sourced = *spec;
+    sourced.base = backup_inventory_find(spec->inventory, of->id);
+    sourced.all_homes = means_all_homes(&cli->args, spec->inventory, of);
+    sourced.of = of;
+    sourced.rows = rows;
+    sourced.records = args_flag(&cli->args, "rows-only") ? NULL : records;
     char name[BACKUP_NAME_SIZE];
-    if (spec.all) { spec.into = backup_home_target(of, name); }
-    return backup_restore(cli, &spec);
+    if (spec->all) { sourced.into = backup_home_target(of, name); }
+    return backup_restore(cli, &sourced);
 }
 
 // With --resume, a relative time means that of the first run.
-static enum cli_exit adopt_time(struct cli *cli, const struct backup_inventory *inventory,
+static enum cli_exit adopt_time(struct cli *cli, const struct backup_restore *spec,
                                 const struct backup_manifest *backup, uint64_t *at) {
-    struct backup_restore spec = spec_of(cli);
-    if (!spec.resume || !spec.relative) { return CLI_OK; }
-    spec.of = backup;
+    if (!spec->resume || !spec->relative) { return CLI_OK; }
+    struct backup_restore sourced = *spec;
+    sourced.of = backup;
     char name[BACKUP_NAME_SIZE];
-    if (spec.all) { spec.into = backup_home_target(backup, name); }
-    return backup_resume_find_time(cli, inventory, spec, args_has(&cli->args, "until"), at);
+    if (spec->all) { sourced.into = backup_home_target(backup, name); }
+    return backup_resume_find_time(cli, &sourced, at);
 }
 
-static enum cli_exit restore_log(struct cli *cli, const struct backup_inventory *inventory,
+static enum cli_exit restore_log(struct cli *cli, const struct backup_restore *spec,
                                  const struct backup_manifest *backup, uint64_t until) {
     struct backup_replay replay;
     struct err err = {0};
@@ -136,11 +131,10 @@ static enum cli_exit restore_log(struct cli *cli, const struct backup_inventory 
         return cli_fail_err(cli, &err,
                             "use --rows-only, or choose an earlier backup with --backup");
     }
-    enum cli_exit exit =
-        until == BACKUP_LATEST ? adopt_time(cli, inventory, backup, &until) : CLI_OK;
+    enum cli_exit exit = until == BACKUP_LATEST ? adopt_time(cli, spec, backup, &until) : CLI_OK;
     if (exit != CLI_OK) { return exit; }
-    exit = backup_replay_open(inventory, backup, until, &replay, &err) == STATUS_OK
-               ? restore(cli, inventory, &replay.state, replay.rows, replay.records)
+    exit = backup_replay_open(spec->inventory, backup, until, &replay, &err) == STATUS_OK
+               ? restore(cli, spec, &replay.state, replay.rows, replay.records)
                : cli_fail_err(cli, &err, "lightcone backup list DIR");
     if (exit == CLI_OK && until == BACKUP_LATEST && replay.state.timestamp == backup->timestamp) {
         cli_warn(cli, "warning: backup %s has no change log, so later commits are not restored",
@@ -150,18 +144,19 @@ static enum cli_exit restore_log(struct cli *cli, const struct backup_inventory 
     return exit;
 }
 
-static enum cli_exit restore_backup(struct cli *cli, const struct backup_inventory *inventory,
+static enum cli_exit restore_backup(struct cli *cli, const struct backup_restore *spec,
                                     const struct backup_manifest *backup, uint64_t at) {
+    const struct backup_inventory *inventory = spec->inventory;
     struct backup_source *rows = NULL;
     struct err err = {0};
     backup_advise(cli, inventory, backup, at == BACKUP_LATEST);
-    if (args_has(&cli->args, "until")) { return restore_log(cli, inventory, backup, at); }
+    if (spec->replays) { return restore_log(cli, spec, backup, at); }
     if (backup_source_open(inventory, backup, &rows, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, "lightcone backup list DIR");
     }
     struct backup_source *records = backup_records_open(inventory, backup);
     const enum cli_exit exit =
-        restore(cli, inventory, backup, rows, backup->records.saved ? records : NULL);
+        restore(cli, spec, backup, rows, backup->records.saved ? records : NULL);
     rows->close(rows);
     records->close(records);
     return exit;
@@ -173,9 +168,10 @@ struct wanted {
 };
 
 // Takes the newest that fits, by the name in its manifest.
-static enum status choose_by_name(struct cli *cli, const struct backup_inventory *inventory,
+static enum status choose_by_name(struct cli *cli, const struct backup_restore *spec,
                                   const struct wanted *wanted, const struct backup_manifest **out,
                                   struct err *err) {
+    const struct backup_inventory *inventory = spec->inventory;
     const char *id = args_text(&cli->args, "backup");
     const char *keyspace = args_text(&cli->args, "keyspace");
     char other[BACKUP_NAME_SIZE];
@@ -187,7 +183,7 @@ static enum status choose_by_name(struct cli *cli, const struct backup_inventory
         if (!it->finished || (id != NULL && strcmp(it->id, id) != 0) ||
             (keyspace != NULL && strcmp(it->keyspace, keyspace) != 0 &&
              strcmp(name, keyspace) != 0) ||
-            (args_has(&cli->args, "until") && it->cluster_id[0] == '\0') ||  // no log continues it
+            (spec->replays && it->cluster_id[0] == '\0') ||  // no log continues it
             (wanted->at != 0 && it->timestamp > wanted->at)) {
             continue;
         }
@@ -208,19 +204,20 @@ static enum status choose_by_name(struct cli *cli, const struct backup_inventory
 }
 
 // A manifest that cannot be read is an error if it may be a better choice.
-static enum status choose(struct cli *cli, const struct backup_inventory *inventory,
+static enum status choose(struct cli *cli, const struct backup_restore *spec,
                           const struct wanted *wanted, const struct backup_manifest **out,
                           struct err *err) {
+    const struct backup_inventory *inventory = spec->inventory;
     const struct backup_until until = {cli, inventory, wanted->origin, wanted->at};
     *out = NULL;
-    enum status st = choose_by_name(cli, inventory, wanted, out, err);
-    if (args_has(&cli->args, "until") && (st == STATUS_OK || *out == NULL)) {
+    enum status st = choose_by_name(cli, spec, wanted, out, err);
+    if (spec->replays && (st == STATUS_OK || *out == NULL)) {
         st = backup_until_choose(&until, out, err);
     }
     ASSERT_IF(st == STATUS_OK, *out != NULL);
     if (st == STATUS_OK && !args_has(&cli->args, "backup") &&
         means_all_homes(&cli->args, inventory, *out)) {
-        *out = backup_home_best(inventory, *out, args_has(&cli->args, "until") ? wanted->at : 0);
+        *out = backup_home_best(inventory, *out, spec->replays ? wanted->at : 0);
     }
     const bool is_settled = st == STATUS_OK && (args_has(&cli->args, "backup") ||
                                                 (*out)->timestamp > inventory->unreadable_until);
@@ -230,10 +227,11 @@ static enum status choose(struct cli *cli, const struct backup_inventory *invent
 }
 
 // With --until, a keyspace may have had the name without having a backup under it.
-static enum cli_exit find_origin(struct cli *cli, const struct backup_inventory *inventory,
+static enum cli_exit find_origin(struct cli *cli, const struct backup_restore *spec,
                                  struct wanted *wanted) {
+    const struct backup_inventory *inventory = spec->inventory;
     const char *keyspace = args_text(&cli->args, "keyspace");
-    if (keyspace == NULL || !args_has(&cli->args, "until") || args_has(&cli->args, "backup")) {
+    if (keyspace == NULL || !spec->replays || args_has(&cli->args, "backup")) {
         return backup_origin_required(cli, inventory, keyspace, wanted->origin);
     }
     const struct backup_until until = {cli, inventory, "", wanted->at};
@@ -242,27 +240,28 @@ static enum cli_exit find_origin(struct cli *cli, const struct backup_inventory 
                : CLI_OK;
 }
 
-static enum cli_exit from_inventory(struct cli *cli, const struct backup_inventory *inventory,
+static enum cli_exit from_inventory(struct cli *cli, const struct backup_restore *spec,
                                     uint64_t at) {
+    const struct backup_inventory *inventory = spec->inventory;
     if (args_flag(&cli->args, "all")) {
-        return backup_cluster_restore(cli, inventory, at, restore_backup);
+        return backup_cluster_restore(cli, spec, at, restore_backup);
     }
     struct wanted wanted = {.at = at};
     const struct backup_manifest *backup = NULL;
     struct err err = {0};
-    enum cli_exit exit = find_origin(cli, inventory, &wanted);
-    if (exit == CLI_OK && args_has(&cli->args, "at") && !args_has(&cli->args, "until") &&
-        choose(cli, inventory, &wanted, &backup, &err) == STATUS_OK && backup != NULL) {
-        exit = adopt_time(cli, inventory, backup, &wanted.at);
+    enum cli_exit exit = find_origin(cli, spec, &wanted);
+    if (exit == CLI_OK && args_has(&cli->args, "at") && !spec->replays &&
+        choose(cli, spec, &wanted, &backup, &err) == STATUS_OK && backup != NULL) {
+        exit = adopt_time(cli, spec, backup, &wanted.at);
     }
     if (exit != CLI_OK) { return exit; }
-    if (choose(cli, inventory, &wanted, &backup, &err) != STATUS_OK || backup == NULL) {
+    if (choose(cli, spec, &wanted, &backup, &err) != STATUS_OK || backup == NULL) {
         return cli_fail_err(cli, &err, "lightcone backup list DIR");
     }
-    if (!args_has(&cli->args, "until")) {
+    if (!spec->replays) {
         backup_until_advise(&(struct backup_until){cli, inventory, wanted.origin, at}, backup);
     }
-    return restore_backup(cli, inventory, backup, at);
+    return restore_backup(cli, spec, backup, at);
 }
 
 // Returns whether a log continues the last backup up to `at` of a keyspace that may be meant.
@@ -288,28 +287,26 @@ static bool has_log(const struct backup_inventory *inventory, const char *keyspa
 
 // Where a log exists, no time means `--until latest`, and --at means --until. Only --backup selects
 // a backup without its log.
-static enum cli_exit from_log_or_backup(struct cli *cli, const struct backup_inventory *inventory,
-                                        uint64_t at) {
-    struct args *args = &cli->args;
+static enum cli_exit from_log_or_backup(struct cli *cli, struct backup_restore spec, uint64_t at) {
     const uint64_t until = at != 0 ? at : BACKUP_LATEST;
-    if (args_has(args, "until") || args_has(args, "backup") ||
-        !has_log(inventory, args_text(args, "keyspace"), until)) {
-        return from_inventory(cli, inventory, at);
+    if (spec.replays || args_has(&cli->args, "backup") ||
+        !has_log(spec.inventory, args_text(&cli->args, "keyspace"), until)) {
+        return from_inventory(cli, &spec, at);
     }
-    char *words[] = {(char *)"--until", (char *)(at != 0 ? args_text(args, "at") : "latest")};
-    struct err err = {0};
-    if (args_parse(args, 2, words, &err) != STATUS_OK) { return cli_fail_err(cli, &err, NULL); }
+    spec.replays = true;
+    spec.latest = at == 0;
+    spec.relative |= spec.latest;
     // The log may have grown since an interrupted run chose its end.
-    const struct backup_restore spec = spec_of(cli);
     enum cli_exit exit = CLI_OK;
-    if (at == 0 && spec.into != NULL && backup_replace_take_over(cli, &spec, 0, &exit)) {
+    if (spec.latest && spec.into != NULL && backup_replace_take_over(cli, &spec, 0, &exit)) {
         return exit;
     }
-    return from_inventory(cli, inventory, until);
+    return from_inventory(cli, &spec, until);
 }
 
-static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
+static enum cli_exit from_backup(struct cli *cli, struct backup_restore spec, uint64_t at) {
     struct backup_inventory inventory;
+    spec.inventory = &inventory;
     struct err err = {0};
     const enum status st =
         backup_inventory_open(&cli->args, args_operand(&cli->args, 0), false, &inventory, &err);
@@ -317,74 +314,73 @@ static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
         st == STATUS_IO && strchr(args_operand(&cli->args, 0), '/') == NULL;
     const enum cli_exit exit =
         st == STATUS_OK
-            ? from_log_or_backup(cli, &inventory, at)
+            ? from_log_or_backup(cli, spec, at)
             : cli_fail_err(cli, &err,
                            may_be_keyspace ? "if that is a keyspace, add --from live" : NULL);
     backup_inventory_deinit(&inventory);
     return exit;
 }
 
-static const char *misuse_of(struct cli *cli) {
-    const struct args *args = &cli->args;
-    const struct backup_restore spec = spec_of(cli);
+static const char *misuse_of(const struct args *args, const struct backup_restore *spec) {
     const bool has_prefix = args_has(args, "prefix");
-    if ((has_prefix || spec.previews) &&
-        (spec.all || spec.swap || spec.abort || args_has(args, "homes"))) {
+    if ((has_prefix || spec->previews) &&
+        (spec->all || spec->swap || spec->abort || args_has(args, "homes"))) {
         return "--prefix and --plan cannot be used with --all, --swap, --homes or --abort";
     }
-    if (spec.previews && spec.resume) { return "--plan cannot be used with --resume"; }
-    if (spec.abort && (spec.resume || args_flag(args, "all"))) {
+    if (spec->previews && spec->resume) { return "--plan cannot be used with --resume"; }
+    if (spec->abort && (spec->resume || args_flag(args, "all"))) {
         return "--abort cannot be used with --resume or --all";
     }
     if (args->operand_count == 0 && (args_flag(args, "all") || args_has(args, "at") ||
-                                     args_has(args, "backup") || !(spec.resume || spec.abort))) {
+                                     args_has(args, "backup") || !(spec->resume || spec->abort))) {
         return "specify a source: DIR, or KEYSPACE with --from live";
     }
-    if (args_has(args, "until") && (args->operand_count == 0 || args_has(args, "at") ||
-                                    strcmp(args_text(args, "from"), "live") == 0)) {
+    if (spec->replays && (args->operand_count == 0 || args_has(args, "at") ||
+                          strcmp(args_text(args, "from"), "live") == 0)) {
         return "--until requires DIR and cannot be used with --at or --from live";
     }
-    if (spec.all && spec.resume && spec.relative && !spec.latest) {
+    if (spec->all && spec->resume && spec->relative && !spec->latest) {
         return "--all --resume requires the absolute time that the first run printed, not a "
                "relative time";
     }
-    if (spec.strict && (spec.all || args_has(args, "homes"))) {
+    if (spec->strict && (spec->all || args_has(args, "homes"))) {
         return "--strict cannot be used with --all or --homes";
     }
-    if (spec.allow_empty && !has_prefix && strcmp(args_text(args, "from"), "live") != 0) {
+    if (spec->allow_empty && !has_prefix && strcmp(args_text(args, "from"), "live") != 0) {
         return "--allow-empty requires --from live or --prefix";
     }
-    if (!spec.replace && (spec.swap || spec.include_locks || args_has(args, "effects"))) {
+    if (!spec->replace &&
+        (spec->swap || args_flag(args, "include-locks") || args_has(args, "effects"))) {
         return "--swap, --include-locks and --effects require --replace";
     }
-    return spec.swap && args_has(args, "effects") ? "--swap cannot be used with --effects" : NULL;
+    return spec->swap && args_has(args, "effects") ? "--swap cannot be used with --effects" : NULL;
 }
 
 // An unfinished restore is looked for first, since its source may be gone by now.
-static enum cli_exit from_source(struct cli *cli, uint64_t at) {
-    const struct backup_restore spec = spec_of(cli);
+static enum cli_exit from_source(struct cli *cli, const struct backup_restore *spec, uint64_t at) {
     const char *source = args_operand(&cli->args, 0);
     const bool live = strcmp(args_text(&cli->args, "from"), "live") == 0;
-    const bool any_time = source == NULL || spec.relative;
+    const bool any_time = source == NULL || spec->relative;
     enum cli_exit exit = CLI_OK;
     if (live && (args_has(&cli->args, "backup") || args_has(&cli->args, "keyspace"))) {
         return cli_usage(cli, "--from live cannot be used with --backup or --keyspace");
     }
-    if (live && at == 0 && !spec.resume && !spec.abort) {
+    if (live && at == 0 && !spec->resume && !spec->abort) {
         return cli_usage(cli, "--from live requires --at");
     }
-    if (spec.into != NULL && (live || any_time || spec.abort) &&
-        backup_replace_take_over(cli, &spec, any_time ? 0 : at, &exit)) {
+    if (spec->into != NULL && (live || any_time || spec->abort) &&
+        backup_replace_take_over(cli, spec, any_time ? 0 : at, &exit)) {
         return exit;
     }
-    if (!live && source != NULL) { return from_backup(cli, at); }
-    return backup_restore_live(cli, &spec, source != NULL ? source : spec.into, at,
-                               spec.resume && (any_time || at == 0));
+    if (!live && source != NULL) { return from_backup(cli, *spec, at); }
+    return backup_restore_live(cli, spec, source != NULL ? source : spec->into, at,
+                               spec->resume && (any_time || at == 0));
 }
 
 static enum cli_exit run(struct cli *cli) {
-    if (backup_scope_parse(cli, &(struct backup_scope){0}) != CLI_OK) { return CLI_USAGE; }
-    const char *misuse = misuse_of(cli);
+    struct backup_restore spec = spec_of(&cli->args);
+    if (backup_scope_parse(cli, &spec.range) != CLI_OK) { return CLI_USAGE; }
+    const char *misuse = misuse_of(&cli->args, &spec);
     if (misuse != NULL) { return cli_usage(cli, "%s", misuse); }
     uint64_t at = 0;
     const bool all = args_flag(&cli->args, "all");
@@ -395,21 +391,20 @@ static enum cli_exit run(struct cli *cli) {
     if (!all && args_flag(&cli->args, "tokens")) {
         return cli_usage(cli, "--tokens requires --all");
     }
-    if (args_flag(&cli->args, "partial") && !(all && args_has(&cli->args, "until"))) {
+    if (args_flag(&cli->args, "partial") && !(all && spec.replays)) {
         return cli_usage(cli, "--partial requires --all and --until");
     }
     if (!all && !args_has(&cli->args, "into")) {
         return cli_usage(cli, "specify the target keyspace with --into NAME");
     }
-    const char *until = args_text(&cli->args, "until");
-    if (until != NULL && strcmp(until, "latest") == 0) { return from_source(cli, BACKUP_LATEST); }
-    const char *time = until != NULL ? "until" : "at";
+    if (spec.latest) { return from_source(cli, &spec, BACKUP_LATEST); }
+    const char *time = spec.replays ? "until" : "at";
     const enum cli_exit exit = read_options_timestamp(cli, time, &at);
     if (exit != CLI_OK) { return exit; }
     if (at == 0 && args_has(&cli->args, time)) {
         return cli_usage(cli, "--%s: 0 is not a valid restore time", time);
     }
-    return from_source(cli, at);
+    return from_source(cli, &spec, at);
 }
 
 static const struct args_option options[] = {

@@ -44,7 +44,7 @@ static enum status open_saved(struct cli *cli, const struct backup_restore *spec
         return err_set(err, STATUS_NOT_FOUND, "there is no backup of it up to that time");
     }
     enum status st = STATUS_OK;
-    if (args_has(&cli->args, "until")) {
+    if (spec->replays) {
         st = backup_replay_open(spec->inventory, backup,
                                 backup_home_reach(backup, spec->of->timestamp), &peer->saved, err);
         peer->rows = peer->saved.rows;

@@ -114,8 +114,11 @@ static enum status open_staging(struct restoring *self, const struct backup_home
     for (size_t i = 0; i < regions->count; i++) {
         longest = max_u64(longest, strlen(regions->items[i].region));
     }
-    backup_staging_home_name(self->spec, longest, self->name);
-    enum status st = backup_home_handover_check(&self->handover, self->name, &self->err);
+    enum status st =
+        backup_staging_name(&self->session, self->spec, longest, self->name, &self->err);
+    if (st == STATUS_OK) {
+        st = backup_home_handover_check(&self->handover, self->name, &self->err);
+    }
     if (st == STATUS_OK) { st = create(self, regions); }
     self->resumes = st == STATUS_ALREADY_EXISTS;
     if (self->resumes && !self->spec->resume) {

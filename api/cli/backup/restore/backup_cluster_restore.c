@@ -16,6 +16,7 @@
 
 struct restoring {
     struct cli *cli;
+    const struct backup_restore *spec;
     const struct backup_inventory *inventory;
     struct session session;
     char origin[BACKUP_CLUSTER_ID_SIZE];  // that the backup must have; empty = any
@@ -42,9 +43,7 @@ static const char *resolve_backup_option(struct restoring *self) {
     const char *id = args_text(&self->cli->args, "backup");
     const struct backup_manifest *backup =
         id != NULL ? backup_inventory_find(self->inventory, id) : NULL;
-    if (backup == NULL || backup->cluster_id[0] == '\0' || !args_has(&self->cli->args, "until")) {
-        return id;
-    }
+    if (backup == NULL || backup->cluster_id[0] == '\0' || !self->spec->replays) { return id; }
     memcpy(self->origin, backup->cluster_id, sizeof(self->origin));
     return NULL;
 }
@@ -52,7 +51,7 @@ static const char *resolve_backup_option(struct restoring *self) {
 // Takes the newest that fits. A file that cannot be read is an error if it may be that one.
 static enum status choose(struct restoring *self, uint64_t at) {
     const bool is_mixed = self->origin[0] != '\0';
-    const bool replays = args_has(&self->cli->args, "until");
+    const bool replays = self->spec->replays;
     const char *id = resolve_backup_option(self);
     json_t *list = json_array();
     uint64_t unreadable_until = 0;
@@ -90,7 +89,7 @@ static enum status choose(struct restoring *self, uint64_t at) {
 
 // With --until, the keyspaces are those of that time, and each has its newest backup.
 static enum status find_members(struct restoring *self) {
-    if (args_has(&self->cli->args, "until")) {
+    if (self->spec->replays) {
         const struct backup_until until = until_of(self);
         struct backup_until_plan plan;
         const enum status st = backup_until_plan(&until, self->cluster, &plan, &self->err);
@@ -138,7 +137,7 @@ static enum status count_replaced(struct restoring *self) {
         .cli = self->cli,
         .members = self->members,
         .timestamp =
-            args_has(args, "until") ? self->at : backup_json_number(self->cluster, "timestamp"),
+            self->spec->replays ? self->at : backup_json_number(self->cluster, "timestamp"),
         .is_newest = args_flag(args, "replace") && self->at == 0 && !args_has(args, "backup"),
         .swap = args_flag(args, "swap")};
     return backup_resume_count(&self->session, &all, &self->replaced, &self->err);
@@ -190,7 +189,7 @@ static enum status check_target(struct restoring *self) {
         st = args_flag(args, "replace") ? count_replaced(self) : check_no_replace(self);
     }
     for (size_t i = self->replaced;
-         st == STATUS_OK && args_has(args, "until") && (it = self->members[i]) != NULL; i++) {
+         st == STATUS_OK && self->spec->replays && (it = self->members[i]) != NULL; i++) {
         if (!is_in_the_way(self, it)) {
             st = backup_replay_check(it, time_of(self, it), &self->err);
         }
@@ -220,13 +219,13 @@ static enum cli_exit restore_member(struct restoring *self, size_t index,
                  name, text_format_timestamp(at, (char[TEXT_SIZE]){0}));
         (void)json_array_append_new(self->incomplete, json_string(name));
     }
-    if (cli->format == CLI_TABLE) { return restore(cli, self->inventory, backup, at); }
+    if (cli->format == CLI_TABLE) { return restore(cli, self->spec, backup, at); }
     char *text = NULL;
     size_t size = 0;
     FILE *out = cli->out;
     cli->out = open_memstream(&text, &size);
     if (cli->out == NULL) { FATAL("out of memory"); }
-    const enum cli_exit exit = restore(cli, self->inventory, backup, at);
+    const enum cli_exit exit = restore(cli, self->spec, backup, at);
     (void)fclose(cli->out);
     cli->out = out;
     (void)json_array_append_new(json_object_get(self->report, "keyspaces"),
@@ -393,18 +392,17 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
     return lacking > 0 ? CLI_PARTIAL : CLI_OK;
 }
 
-enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_inventory *inventory,
+enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_restore *spec,
                                      uint64_t at, backup_cluster_restore_fn restore) {
-    struct restoring self = {.cli = cli, .inventory = inventory, .at = at};
+    const struct backup_inventory *inventory = spec->inventory;
+    struct restoring self = {.cli = cli, .spec = spec, .inventory = inventory, .at = at};
     enum cli_exit exit = backup_origin_required(cli, inventory, NULL, self.origin);
     if (exit == CLI_OK) { exit = session_open(cli, &(struct session_options){0}, &self.session); }
     if (exit != CLI_OK) { return exit; }
     enum status st = choose(&self, at);
     self.incomplete = json_array();
     if (st == STATUS_OK) { st = find_members(&self); }
-    if (st == STATUS_OK) {
-        backup_home_group(inventory, self.members, args_has(&cli->args, "until") ? at : 0);
-    }
+    if (st == STATUS_OK) { backup_home_group(inventory, self.members, spec->replays ? at : 0); }
     if (st == STATUS_OK) { st = check_target(&self); }
     const char *hint =
         self.falls_short && !args_flag(&cli->args, "partial") && at != BACKUP_LATEST

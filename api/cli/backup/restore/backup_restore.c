@@ -303,8 +303,8 @@ static bool has_mode(const struct restoring *self) {
 }
 
 static enum status open_keyspace(struct restoring *self) {
-    backup_staging_name(self->spec, self->name);
-    enum status st = create(self);
+    enum status st = backup_staging_name(&self->session, self->spec, 0, self->name, &self->err);
+    if (st == STATUS_OK) { st = create(self); }
     const bool existed = st == STATUS_ALREADY_EXISTS;
     if (st != STATUS_OK && !existed) { return st; }
     st = lc_keyspace(self->session.client, self->name, &self->session.keyspace, &self->err);
@@ -541,12 +541,11 @@ static struct backup_plan plan_of(const struct restoring *self) {
         .timestamp = of->timestamp,
         .target = self->target.keyspace,
         .pinned = of->pin == of->timestamp ? of->keyspace_id : 0,
-        .flags =
-            (uint8_t)(BACKUP_PLAN_INCLUDE_LOCKS + spec->keep_effects * BACKUP_PLAN_KEEP_EFFECTS +
-                      self->foreign * BACKUP_PLAN_FOREIGN +
-                      spec->ignore_policy * BACKUP_PLAN_IGNORE_POLICY +
-                      spec->all * BACKUP_PLAN_ALL + spec->latest * BACKUP_PLAN_LATEST +
-                      (self->in_place && has_prefix(self)) * BACKUP_PLAN_PREFIX),
+        .flags = (uint8_t)(spec->keep_effects * BACKUP_PLAN_KEEP_EFFECTS +
+                           self->foreign * BACKUP_PLAN_FOREIGN +
+                           spec->ignore_policy * BACKUP_PLAN_IGNORE_POLICY +
+                           spec->all * BACKUP_PLAN_ALL + spec->latest * BACKUP_PLAN_LATEST +
+                           (self->in_place && has_prefix(self)) * BACKUP_PLAN_PREFIX),
         .replicas = (uint8_t)spec->replicas,
         .retention_ms = of->retention_ms,
         .ttl_ms = of->ttl_ms,

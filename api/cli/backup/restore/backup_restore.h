@@ -18,11 +18,11 @@ enum cli_exit backup_restore_live(struct cli *cli, const struct backup_restore *
 
 // Restores one keyspace under its own name, and reports the result or the failure.
 typedef enum cli_exit (*backup_cluster_restore_fn)(struct cli *cli,
-                                                   const struct backup_inventory *inventory,
+                                                   const struct backup_restore *spec,
                                                    const struct backup_manifest *backup,
                                                    uint64_t at);
 // `backup restore --all`, from the newest cluster backup up to `at` (0 = any). Reports likewise.
-enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_inventory *inventory,
+enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_restore *spec,
                                      uint64_t at, backup_cluster_restore_fn restore);
 
 // --- One run of an in-place restore, once the staging keyspace is filled.

@@ -77,15 +77,6 @@ static enum status pin_past(const struct session *source, struct backup_manifest
                    text_format_timestamp(moment->pinned_at, texts[1]));
 }
 
-static bool may_be_resumed(const struct session *session, const struct backup_restore *spec) {
-    char names[2][BACKUP_NAME_SIZE];
-    uint32_t id = 0;
-    backup_staging_name(spec, names[0]);
-    backup_staging_home_name(spec, BACKUP_NAME_SIZE, names[1]);
-    return lc_keyspace(session->client, names[0], &id, &(struct err){0}) != STATUS_NOT_FOUND ||
-           lc_keyspace(session->client, names[1], &id, &(struct err){0}) != STATUS_NOT_FOUND;
-}
-
 static enum cli_exit restore(struct cli *cli, const struct session *source,
                              struct backup_restore spec, uint64_t at) {
     struct backup_manifest moment = {.timestamp = at, .pin = spec.previews ? 0 : at};
@@ -95,7 +86,7 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
     enum status st = backup_describe(source, &moment, &err);
     if (st == STATUS_OK) { st = pin_past(source, &moment, &err); }
     // A finished swap has put a keyspace without history in the place of the source.
-    if (st == STATUS_SNAPSHOT_TOO_OLD && spec.resume && !may_be_resumed(source, &spec) &&
+    if (st == STATUS_SNAPSHOT_TOO_OLD && spec.resume && !backup_staging_may_exist(source, &spec) &&
         backup_resume_check_new(source, &spec, &refusal) == STATUS_NOT_FOUND) {
         err = refusal;
         st = err.status;
@@ -126,7 +117,7 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
     spec.rows->close(spec.rows);
     outcomes->close(outcomes);
     records->close(records);
-    if (exit == CLI_OK || spec.previews || !may_be_resumed(source, &spec)) {
+    if (exit == CLI_OK || spec.previews || !backup_staging_may_exist(source, &spec)) {
         (void)!retain_release(source, moment.pin, &err);  // otherwise it expires
     }
     backup_manifest_deinit(&moment);

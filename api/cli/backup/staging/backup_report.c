@@ -36,22 +36,20 @@ enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore
                                     const struct err *err) {
     const struct args *args = &cli->args;
     const bool is_undo = args->operand_count == 0;
-    const char *until = args_text(args, "until");
-    const char *time = until != NULL ? "until" : "at";
     // Each keyspace's log ends at another time.
-    const bool stays = until != NULL && strcmp(until, "latest") == 0 && args_flag(args, "all");
+    const bool stays = spec->latest && spec->all;
     char text[TEXT_SIZE];
     struct buf hint;
     buf_init(&hint, TEXT_BUF_MAX);
     text_add_string(&hint, "lightcone backup restore");
     if (!is_undo) {
         add_shell_word(&hint, args_operand(args, 0));
-        text_addf(&hint, " --%s %s", time,
-                  stays ? until : text_format_timestamp(spec->of->timestamp, text));
+        text_addf(&hint, " --%s %s", spec->replays ? "until" : "at",
+                  stays ? "latest" : text_format_timestamp(spec->of->timestamp, text));
     }
     for (uint32_t i = 0; i < cli->command->options.count; i++) {
         const struct args_option *option = &cli->command->options.options[i];
-        const bool is_time = strcmp(option->name, time) == 0 || strcmp(option->name, "at") == 0;
+        const bool is_time = strcmp(option->name, "until") == 0 || strcmp(option->name, "at") == 0;
         if (!args_has(args, option->name) || is_time) { continue; }
         add_option(&hint, args, option);
     }

@@ -64,13 +64,9 @@ static enum status find_finished(const struct session *target, bool swap, struct
 
 static bool has_begun(const json_t *unfinished, struct backup_restore spec, uint64_t at) {
     struct backup_manifest source = *spec.of;
-    char name[BACKUP_NAME_SIZE];
     source.timestamp = at;
     spec.of = &source;
-    backup_staging_name(&spec, name);
-    if (json_object_get(unfinished, name) != NULL) { return true; }
-    backup_staging_home_name(&spec, BACKUP_NAME_SIZE, name);
-    return json_object_get(unfinished, name) != NULL;
+    return backup_staging_begun(unfinished, &spec) != NULL;
 }
 
 // The source and the time cannot tell a finished restore from a new one: the newest backup, a
@@ -121,7 +117,7 @@ enum status backup_resume_check(struct cli *cli, const struct session *target,
                                 const struct backup_restore *spec, struct err *err) {
     json_t *unfinished = backup_staging_list(target, spec->into, err);
     if (unfinished == NULL) { return err->status; }
-    const bool starts = !has_begun(unfinished, *spec, spec->of->timestamp);
+    const bool starts = backup_staging_begun(unfinished, spec) == NULL;
     const char *other = starts ? json_object_iter_key(json_object_iter(unfinished)) : NULL;
     enum status st = STATUS_OK;
     if (other != NULL && (spec->relative || (shard_is_home(target->keyspace) && !spec->all) ||
@@ -147,20 +143,22 @@ enum status backup_resume_check(struct cli *cli, const struct session *target,
     return st;
 }
 
-enum cli_exit backup_resume_find_time(struct cli *cli, const struct backup_inventory *inventory,
-                                      struct backup_restore spec, bool has_log, uint64_t *at) {
+enum cli_exit backup_resume_find_time(struct cli *cli, const struct backup_restore *spec,
+                                      uint64_t *at) {
+    const struct backup_inventory *inventory = spec->inventory;
+    const bool has_log = spec->replays;
     struct backup_log log = {0};
     struct session session;
     struct err err = {0};
     const enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
     if (exit != CLI_OK) { return exit; }
-    json_t *unfinished = backup_staging_list(&session, spec.into, &err);
+    json_t *unfinished = backup_staging_list(&session, spec->into, &err);
     session_close(&session);
     if (unfinished == NULL) { return cli_fail_err(cli, &err, NULL); }
-    const enum status st = has_log ? backup_log_open(&log, spec.of, &err) : STATUS_OK;
+    const enum status st = has_log ? backup_log_open(&log, spec->of, &err) : STATUS_OK;
     for (size_t i = 0; i < (has_log ? log.count : inventory->count); i++) {
         const uint64_t time = has_log ? log.segments[i].to : inventory->items[i].timestamp;
-        if ((!has_log || time >= spec.of->timestamp) && has_begun(unfinished, spec, time)) {
+        if ((!has_log || time >= spec->of->timestamp) && has_begun(unfinished, *spec, time)) {
             *at = time;
         }
     }

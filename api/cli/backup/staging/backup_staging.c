@@ -17,7 +17,8 @@
 
 #define PREFIX "restoring-%.40s-"
 enum { HASH_DIGITS = 8, NAME_KEPT = 40, CUTS_MAX = 4095, CUTS_SIZE_MAX = 900 << 10 };
-enum { SWAP = 1, INCLUDE_LOCKS = 2, KEEP_EFFECTS = 4, REPLICAS = 8, RANGE = 64, OPTIONS_END = 128 };
+// Release 0.5 adds IGNORED for --include-locks.
+enum { SWAP = 1, IGNORED = 2, KEEP_EFFECTS = 4, REPLICAS = 8, RANGE = 64, OPTIONS_END = 128 };
 enum { PIN_WAIT_MS = 3000 };
 
 static uint32_t hash_of(const char *into, const char *source, uint64_t timestamp) {
@@ -25,15 +26,13 @@ static uint32_t hash_of(const char *into, const char *source, uint64_t timestamp
 }
 
 // The name is all that an unsealed keyspace stores, so the options of a replace are added to it.
-void backup_staging_name(const struct backup_restore *spec, char out[BACKUP_NAME_SIZE]) {
+static uint32_t number_of(const struct backup_restore *spec) {
     uint32_t number = hash_of(spec->into, spec->of->keyspace, spec->of->timestamp);
     if (spec->replace) {
-        number += (uint32_t)(spec->swap * SWAP + spec->include_locks * INCLUDE_LOCKS +
-                             spec->keep_effects * KEEP_EFFECTS) +
+        number += (uint32_t)(spec->swap * SWAP + spec->keep_effects * KEEP_EFFECTS) +
                   spec->replicas * REPLICAS;
     }
-    if (!backup_scope_is_all(&spec->range)) { number += RANGE; }
-    (void)snprintf(out, BACKUP_NAME_SIZE, PREFIX "%08" PRIx32, spec->into, number);
+    return backup_scope_is_all(&spec->range) ? number : number + RANGE;
 }
 
 static size_t short_prefix(const char *target, char out[BACKUP_NAME_SIZE]) {
@@ -41,14 +40,31 @@ static size_t short_prefix(const char *target, char out[BACKUP_NAME_SIZE]) {
                             hash_of(target, "", 0));
 }
 
-void backup_staging_home_name(const struct backup_restore *spec, size_t region_size,
-                              char out[BACKUP_NAME_SIZE]) {
-    char full[BACKUP_NAME_SIZE];
-    backup_staging_name(spec, full);
-    memcpy(out, full, sizeof(full));
-    if (strlen(spec->into) >= NAME_KEPT || strlen(full) + 1 + region_size >= BACKUP_NAME_SIZE) {
-        memcpy(out + short_prefix(spec->into, out), strrchr(full, '-') + 1, HASH_DIGITS + 1);
+const char *backup_staging_begun(const json_t *unfinished, const struct backup_restore *spec) {
+    for (void *it = json_object_iter((json_t *)unfinished); it != NULL;
+         it = json_object_iter_next((json_t *)unfinished, it)) {
+        const char *name = json_object_iter_key(it);
+        const uint32_t rest = (uint32_t)strtoul(strrchr(name, '-') + 1, NULL, 16) - number_of(spec);
+        if (rest == 0 || rest == IGNORED) { return name; }
     }
+    return NULL;
+}
+
+enum status backup_staging_name(const struct session *session, const struct backup_restore *spec,
+                                size_t region_size, char out[BACKUP_NAME_SIZE], struct err *err) {
+    json_t *unfinished = backup_staging_list(session, spec->into, err);
+    if (unfinished == NULL) { return err->status; }
+    const char *begun = backup_staging_begun(unfinished, spec);
+    size_t size = (size_t)snprintf(out, BACKUP_NAME_SIZE, PREFIX, spec->into);
+    // The name of a home also needs room for "@" and its region.
+    if (region_size > 0 && (strlen(spec->into) >= NAME_KEPT ||
+                            size + HASH_DIGITS + 1 + region_size >= BACKUP_NAME_SIZE)) {
+        size = short_prefix(spec->into, out);
+    }
+    (void)snprintf(out + size, BACKUP_NAME_SIZE - size, "%08" PRIx32, number_of(spec));
+    if (begun != NULL) { memcpy(out + size, strrchr(begun, '-') + 1, HASH_DIGITS); }
+    json_decref(unfinished);
+    return STATUS_OK;
 }
 
 size_t backup_staging_split_keys(const struct backup_manifest *of, size_t copies,
@@ -80,10 +96,11 @@ uint32_t backup_staging_source(const struct backup_manifest *of) {
     return (uint32_t)hash64(slice_from_string(of->cluster_id), of->keyspace_id);
 }
 
-json_t *backup_staging_list(const struct session *session, const char *target, struct err *err) {
+static json_t *list_named(const struct session *session, const char *target, uint32_t retry_ms,
+                          struct err *err) {
     ARENA_SCOPE;
     Lightcone__V1__KeyspaceListResponse *list =
-        lookup_list(session, (struct lookup){.retry_ms = BACKUP_RETRY_MS}, err);
+        lookup_list(session, (struct lookup){.retry_ms = retry_ms}, err);
     if (list == NULL) { return NULL; }
     json_t *found = json_object();
     for (size_t i = 0; i < list->n_keyspaces; i++) {
@@ -95,6 +112,17 @@ json_t *backup_staging_list(const struct session *session, const char *target, s
         }
     }
     return found;
+}
+
+json_t *backup_staging_list(const struct session *session, const char *target, struct err *err) {
+    return list_named(session, target, BACKUP_RETRY_MS, err);
+}
+
+bool backup_staging_may_exist(const struct session *session, const struct backup_restore *spec) {
+    json_t *unfinished = list_named(session, spec->into, 0, &(struct err){0});
+    const bool may = unfinished == NULL || backup_staging_begun(unfinished, spec) != NULL;
+    json_decref(unfinished);
+    return may;
 }
 
 static enum status store_plan(const struct session *staging, const struct backup_plan *plan,
@@ -246,7 +274,6 @@ static void match_pins(const Lightcone__V1__ShardRetainResponse *shard, uint32_t
         out->staging = staging;
         out->timestamp = shard->pins[i]->id;
         spec->swap |= (options & SWAP) != 0;
-        spec->include_locks |= (options & INCLUDE_LOCKS) != 0;
         spec->keep_effects |= (options & KEEP_EFFECTS) != 0;
         if (spec->replicas == 0) { spec->replicas = options % RANGE / REPLICAS; }
     }

@@ -45,12 +45,12 @@ struct backup_restore {
     bool resume;
     bool replace;
     bool abort;
-    bool swap;           // replaces by renaming instead of in place
-    bool include_locks;  // affects only the name of the staging keyspace
+    bool swap;  // replaces by renaming instead of in place
     bool keep_effects;
     bool allow_empty;
     bool all;       // it is part of --all
-    bool latest;    // --until latest
+    bool replays;   // the log after the backup
+    bool latest;    // to the end of that log
     bool relative;  // the same command names another time in each run
 };
 
@@ -91,7 +91,7 @@ NODISCARD enum status backup_replay_verify_base(struct cli *cli,
 // Thread:     pure.
 
 enum backup_plan_flag {
-    BACKUP_PLAN_INCLUDE_LOCKS = 1,  // always set; without it, release 0.5 skips unmarked values
+    // Stored plans may have the flag 1, which has no effect.
     BACKUP_PLAN_KEEP_EFFECTS = 2,
     BACKUP_PLAN_FOREIGN = 4,    // the source is another keyspace than the target
     BACKUP_PLAN_ABANDONED = 8,  // aborted while the staging keyspace was being filled
@@ -153,10 +153,13 @@ NODISCARD enum status backup_staging_claim(const struct session *staging,
                                            const struct backup_scope *range,
                                            const struct backup_plan *plan, struct err *err);
 
-void backup_staging_name(const struct backup_restore *spec, char out[BACKUP_NAME_SIZE]);
-// Shortens that name if it leaves no room for "@" and a region of this length.
-void backup_staging_home_name(const struct backup_restore *spec, size_t region_size,
-                              char out[BACKUP_NAME_SIZE]);
+// Writes the name under which the restore has begun, or else the one to create. For homes,
+// `region_size` is the length of their longest region, and otherwise 0.
+NODISCARD enum status backup_staging_name(const struct session *session,
+                                          const struct backup_restore *spec, size_t region_size,
+                                          char out[BACKUP_NAME_SIZE], struct err *err);
+// Returns the key of this restore in the result of backup_staging_list, or NULL.
+const char *backup_staging_begun(const json_t *unfinished, const struct backup_restore *spec);
 // Stores the source's split keys, or every n-th if `copies` new keyspaces cannot have them all.
 size_t backup_staging_split_keys(const struct backup_manifest *of, size_t copies,
                                  ProtobufCBinaryData *out);
@@ -164,6 +167,8 @@ size_t backup_staging_split_keys(const struct backup_manifest *of, size_t copies
 uint32_t backup_staging_source(const struct backup_manifest *of);
 // Returns the serial numbers of a target's staging keyspaces by name, or NULL and the error.
 json_t *backup_staging_list(const struct session *session, const char *target, struct err *err);
+// Returns false if the restore is known to have no staging keyspace. Does not wait for an outage.
+bool backup_staging_may_exist(const struct session *session, const struct backup_restore *spec);
 // Finds the unfinished restore of a keyspace: the one that fences it, else a sealed one, else any.
 // The session's keyspace is the target, or 0 if none has the name.
 NODISCARD enum status backup_staging_find(const struct session *target, const char *name,
@@ -216,8 +221,8 @@ NODISCARD enum status backup_resume_check(struct cli *cli, const struct session 
 
 // Sets *at to the time of an unfinished restore from this backup's keyspace, if that is the time of
 // a backup or, with a log, the end of a segment after this backup.
-enum cli_exit backup_resume_find_time(struct cli *cli, const struct backup_inventory *inventory,
-                                      struct backup_restore spec, bool has_log, uint64_t *at);
+enum cli_exit backup_resume_find_time(struct cli *cli, const struct backup_restore *spec,
+                                      uint64_t *at);
 
 struct backup_resume_all {
     struct cli *cli;
