@@ -8,6 +8,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/session/read_options.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 
 #include <string.h>
 
@@ -133,7 +134,8 @@ static enum cli_exit restore_log(struct cli *cli, const struct backup_restore *s
     }
     enum cli_exit exit = until == BACKUP_LATEST ? adopt_time(cli, spec, backup, &until) : CLI_OK;
     if (exit != CLI_OK) { return exit; }
-    exit = backup_replay_open(spec->inventory, backup, until, &replay, &err) == STATUS_OK
+    const struct backup_fallback moment = {cli, spec->inventory, backup, until};
+    exit = backup_fallback_open(&moment, &replay, &err) == STATUS_OK
                ? restore(cli, spec, &replay.state, replay.rows, replay.records)
                : cli_fail_err(cli, &err, "lightcone backup list DIR");
     if (exit == CLI_OK && until == BACKUP_LATEST && replay.state.timestamp == backup->timestamp) {
@@ -203,7 +205,7 @@ static enum status choose_by_name(struct cli *cli, const struct backup_restore *
                                                                         : "");
 }
 
-// A manifest that cannot be read is an error if it may be a better choice.
+// An unreadable manifest is an error if it may be a better choice, unless the log covers it.
 static enum status choose(struct cli *cli, const struct backup_restore *spec,
                           const struct wanted *wanted, const struct backup_manifest **out,
                           struct err *err) {
@@ -222,6 +224,12 @@ static enum status choose(struct cli *cli, const struct backup_restore *spec,
     const bool is_settled = st == STATUS_OK && (args_has(&cli->args, "backup") ||
                                                 (*out)->timestamp > inventory->unreadable_until);
     if (inventory->unreadable == 0 || is_settled) { return st; }
+    if (st == STATUS_OK && spec->replays && inventory->why.status == STATUS_CORRUPT &&
+        backup_reach(*out) >= min_u64(wanted->at, inventory->unreadable_until)) {
+        cli_warn_always(cli, "warning: %s; replaying the log from backup %s",
+                        inventory->why.message, (*out)->id);
+        return STATUS_OK;
+    }
     return err_set(err, inventory->why.status, "%.220s%s", inventory->why.message,
                    inventory->count > 0 ? "; choose another with --backup" : "");
 }

@@ -604,6 +604,41 @@ class UnobservedTest(CatalogCase):
         wait(lambda: [it["keyspace"] for it in self.ask(*prune)["removed"]] == ["erased"], 60, "the removal")
 
 
+class FallbackTest(CatalogCase):
+    # Regression: a damaged backup blocked the times after it, although the log of an earlier one covered them.
+    def test_the_log_stands_in_for_a_damaged_backup(self):
+        def flip(path):
+            content = bytearray(path.read_bytes())
+            content[-2] ^= 1
+            path.write_bytes(content)
+        self.create("a")
+        follower = Follower(self, "--all").saves("a")
+        for number in range(4):  # a block each, so that the damage comes after some rows
+            put(self.node, "a", b"big%d" % number, os.urandom(300_000), timeout=60)
+        follower.saves("a", self.write("a", "before"))
+        self.cli("backup", "create", "a", "--to", self.saved)
+        manual = self.saved / self.backups()[-1]
+        at = self.write("a", "after")
+        wait(lambda: self.write("a", "later") - at > 1 << 32, 60, "the next second, by which a backup's folder is dated")
+        follower.saves("a", self.write("a", "last")).stop()
+        expected = self.cli("kv", "export", "a", "--at", at).stdout
+        rows, = manual.glob("*.rows")
+        records, = manual.glob("*.records")
+        for path, damage in (rows, flip), (records, flip), (manual / "MANIFEST", flip), (rows, pathlib.Path.unlink):
+            with self.subTest(f"{damage.__name__} {path.name}"):
+                sound = path.read_bytes()
+                damage(path)
+                self.assertIn(f"replaying the log from backup {self.backups()[0]}", self.restore("a", at)[1])
+                self.assertTrue(self.cli("kv", "export", f"copy{self.copies}").stdout == expected)
+                self.assertEqual(self.restore_all("latest")[0], {"a": "last"})
+                self.assertEqual(self.restore("a", "latest")[0], "last")
+                path.write_bytes(sound)
+        flip(rows)
+        self.cli("backup", "restore", self.saved, "--backup", manual.name, "--into", "bare", code=1)
+        min(self.saved.glob("log-*/*"), key=lambda it: -it.stat().st_size).unlink()
+        self.assertIn(manual.name, self.refusal("a", at))
+
+
 class GrantsTest(CatalogCase):
     def setUp(self):
         self.cluster = self.enterContext(SecureCluster(1)).found()

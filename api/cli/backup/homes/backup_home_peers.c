@@ -45,8 +45,9 @@ static enum status open_saved(struct cli *cli, const struct backup_restore *spec
     }
     enum status st = STATUS_OK;
     if (spec->replays) {
-        st = backup_replay_open(spec->inventory, backup,
-                                backup_home_reach(backup, spec->of->timestamp), &peer->saved, err);
+        const struct backup_fallback moment = {cli, spec->inventory, backup,
+                                               backup_home_reach(backup, spec->of->timestamp)};
+        st = backup_fallback_open(&moment, &peer->saved, err);
         peer->rows = peer->saved.rows;
         peer->records = peer->saved.records;
     } else {
@@ -57,9 +58,12 @@ static enum status open_saved(struct cli *cli, const struct backup_restore *spec
     peer->of = peer->saved.rows != NULL ? &peer->saved.state : backup;
     peer->base = backup;
     backup_stale_warn(cli, peer->of->definition, backup->keyspace);
-    struct backup_source *rows = NULL;
-    st = backup_source_open(spec->inventory, backup, &rows, err);
-    return st == STATUS_OK ? backup_source_drain(cli, rows, &(struct digest){0}, err) : st;
+    struct backup_row row;
+    do {
+        st = peer->rows->next(peer->rows, &row, err);
+    } while (st == STATUS_OK && row.key.size > 0);
+    peer->rows->rewind(peer->rows);
+    return st;
 }
 
 // As for the source itself, a live home is pinned under the timestamp, and keeps its messages.
@@ -249,7 +253,10 @@ static enum status import(struct backup_home_peers *self, const struct backup_ho
 // Reads the saved records once, so that an error of the import is never taken for damage.
 static enum status check_records(struct cli *cli, const struct backup_restore *spec,
                                  struct backup_home_peer *peer, struct err *err) {
-    if (spec->inventory == NULL || args_flag(&cli->args, "rows-only")) { return STATUS_OK; }
+    const bool is_replayed = peer->saved.rows != NULL;  // which has read them
+    if (spec->inventory == NULL || is_replayed || args_flag(&cli->args, "rows-only")) {
+        return STATUS_OK;
+    }
     const enum status st = backup_source_drain(
         cli, backup_records_open(spec->inventory, peer->base), &(struct digest){0}, err);
     peer->lacks_records = st != STATUS_OK;

@@ -401,6 +401,15 @@ static enum status check_files(const struct backup_inventory *inventory,
     return st;
 }
 
+static enum status check_any_base(const struct backup_inventory *inventory,
+                                  const struct backup_manifest *base, struct err *err) {
+    enum status st = check_files(inventory, base, err);
+    while (backup_is_damage(st) && (base = backup_fallback_base(inventory, base)) != NULL) {
+        if (check_files(inventory, base, &(struct err){0}) == STATUS_OK) { st = STATUS_OK; }
+    }
+    return st;
+}
+
 // An active-active keyspace is restored if any of its homes can be.
 static void note_missing(const struct backup_until *self, const struct view *view,
                          const struct backup_name *keyspace, json_t *missing) {
@@ -462,7 +471,7 @@ enum status backup_until_plan(const struct backup_until *self, const json_t *clu
         } else {
             warn_if_uncertain(self, it);
             out->members[count++] = base;
-            st = check_files(self->inventory, base, err);
+            st = check_any_base(self->inventory, base, err);
         }
     }
     relabel(self->inventory, &view);

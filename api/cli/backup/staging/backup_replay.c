@@ -264,10 +264,12 @@ enum status backup_replay_open(const struct backup_inventory *inventory,
     out->state.definition = json_copy(backup->definition);
     enum status st = backup_log_open(&log, backup, err);
     if (st == STATUS_OK) { st = choose_time(&log, backup, until, &out->state.timestamp, err); }
+    const bool has_time = st == STATUS_OK;
     if (st == STATUS_OK) { st = backup_source_open(inventory, backup, &saved, err); }
     if (st == STATUS_OK) {
         st = take_saved_records(&self, backup_records_open(inventory, backup), err);
     }
+    out->has_damaged_base = has_time && backup_is_damage(st);
     struct backup_log_reader reader;
     backup_log_reader_init(&reader, &log, self.after, out->state.timestamp);
     for (const struct backup_segment *it = NULL;

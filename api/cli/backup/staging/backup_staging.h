@@ -67,6 +67,7 @@ struct backup_replay {
     struct backup_manifest state;  // the backup's, with the time and settings that were reached
     struct backup_source *rows;
     struct backup_source *records;
+    bool has_damaged_base;  // that is why it could not be opened
 };
 
 // Checks only that the log reaches `until`, which is not below the backup's timestamp.
@@ -84,6 +85,25 @@ NODISCARD enum status backup_replay_verify_base(struct cli *cli,
                                                 const struct backup_inventory *inventory,
                                                 const struct backup_manifest *backup,
                                                 struct err *err);
+
+// --- Replays from an earlier backup if the chosen one is damaged.
+// Invariants: the rows are the same, whichever backups supply them.
+// See:        tests/cluster/backup/backup_catalog_test.py
+
+bool backup_is_damage(enum status st);
+// Returns the backup before this one of the inventory if its log can stand in for it, or NULL.
+const struct backup_manifest *backup_fallback_base(const struct backup_inventory *inventory,
+                                                   const struct backup_manifest *backup);
+
+struct backup_fallback {
+    struct cli *cli;
+    const struct backup_inventory *inventory;
+    const struct backup_manifest *backup;
+    uint64_t until;
+};
+// Like backup_replay_open. It warns of each backup that it gives up.
+NODISCARD enum status backup_fallback_open(const struct backup_fallback *spec,
+                                           struct backup_replay *out, struct err *err);
 
 // --- What an in-place restore needs besides its staged rows. It is stored in the fences, so that a
 // later run needs neither the source nor the options.
