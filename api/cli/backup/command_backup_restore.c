@@ -507,7 +507,8 @@ static const struct args_option options[] = {
              "and exit with code 4"},
     {.name = "tokens",
      .kind = ARGS_FLAG,
-     .help = "with --all: also restore access tokens, including those revoked since the backup"},
+     .help = "with --all: also restore the newest saved access tokens, even if they were revoked "
+             "after that"},
     BACKUP_RATE_OPTION,
     BACKUP_KEY_OPTION,
     BACKUP_S3_OPTION,

@@ -27,6 +27,7 @@ cluster_suite(
     ],
     slow = {
         "backup_catalog_test": [
+            "AccessTest.test_a_grant_stays_removed_if_a_swap_had_moved_it",
             "AlertTest.test_the_lag_outlasts_the_pin",
             "ExpiryTest",
             "FollowerTest",

@@ -639,6 +639,54 @@ class FallbackTest(CatalogCase):
         self.assertIn(manual.name, self.refusal("a", at))
 
 
+class AccessTest(CatalogCase):
+    def grants(self, node):
+        return sorted((it.user, it.keyspace) for it in node.admin.GrantList(pb.GrantListRequest(), timeout=60).grants)
+
+    # Regression: a new cluster got the grants and tokens of the restored time, including those removed later.
+    def test_a_new_cluster_gets_the_newest_access_rules(self):
+        for source in "log", "backup":
+            with self.subTest(source):
+                self.setUp()
+                self.create("shop")
+                for words in ("boss", "admin"), ("fired", "operator"), ("fired", "reader", "shop"), ("app", "writer", "shop"):
+                    self.cli("grant", "add", *words)
+                stolen = self.node.admin.TokenCreate(pb.TokenCreateRequest(user="app"), timeout=60).token.id
+                self.cli("cluster", "settings", "auth=log")
+                first = self.ask("backup", "create", "--all", "--to", self.saved)
+                follower = Follower(self, "--all").saves("shop") if source == "log" else None
+                self.cli("grant", "remove", "fired")
+                self.cli("grant", "add", "hired", "reader", "shop")
+                self.cli("cluster", "settings", "auth=on")
+                self.cli("token", "revoke", stolen)
+                fresh = self.node.admin.TokenCreate(pb.TokenCreateRequest(user="app"), timeout=60).token.id
+                if follower:
+                    follower.saves("shop", self.write("shop", "later")).stop()
+                else:
+                    self.cli("backup", "create", "--all", "--to", self.saved)
+                target = self.enterContext(Cluster(1)).found().nodes[0]
+                done = self.cli("--format", "json", "backup", "restore", self.saved, "--all", "--tokens", "--backup", first["id"], node=target)
+                self.assertEqual(self.grants(target), [("app", "shop"), ("boss", ""), ("hired", "shop")])
+                self.assertEqual((json.loads(done.stdout)["settings"], done.stderr.count("grant of fired")), ({}, 2))
+                self.assertEqual([it.id for it in target.admin.TokenList(pb.TokenListRequest(), timeout=60).tokens], [fresh])
+                self.cli("backup", "restore", self.saved, "--at", first["timestamp"], "--into", "copy", node=target)
+                self.assertEqual([user for user, keyspace in self.grants(target) if keyspace == "copy"], ["app", "hired"])
+
+    def test_a_grant_stays_removed_if_a_swap_had_moved_it(self):
+        self.create("shop", "v2")
+        for user in "app", "fired":
+            self.cli("grant", "add", user, "reader", "shop")
+        follower = Follower(self, "--all").saves("shop").saves("v2")
+        before = self.write("shop", "before")
+        follower.saves("shop", before).saves("v2", before)
+        self.rename("v2", "shop", "--replace")
+        self.cli("grant", "remove", "fired")
+        self.cli("grant", "add", "stranger", "reader", "shop")
+        follower.saves("shop", self.write("shop", "after")).stop()
+        self.assertEqual(self.restore_all(before)[0]["shop"], "before")
+        self.assertEqual([user for user, keyspace in self.grants(self.target) if keyspace == "shop"], ["app"])
+
+
 class GrantsTest(CatalogCase):
     def setUp(self):
         self.cluster = self.enterContext(SecureCluster(1)).found()

@@ -149,10 +149,10 @@ static enum status add_definition(struct restoring *self) {
     enum status st = backup_definition_add_topics(&self->session, saved, true, &self->err);
     if (st != STATUS_OK) { return st; }
     // A swap moves the target's grants.
-    return self->old.count > 0 ? backup_definition_add_topics(
-                                     &self->session, self->replaced.definition, true, &self->err)
-                               : backup_definition_add_grants(self->cli, &self->session,
-                                                              self->spec->of, &self->err);
+    return self->old.count > 0
+               ? backup_definition_add_topics(&self->session, self->replaced.definition, true,
+                                              &self->err)
+               : backup_grants_restore(self->cli, &self->session, self->spec, &self->err);
 }
 
 // --- Outboxes and outcomes

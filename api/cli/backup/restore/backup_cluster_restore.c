@@ -22,6 +22,7 @@ struct restoring {
     char origin[BACKUP_CLUSTER_ID_SIZE];  // that the backup must have; empty = any
     uint64_t at;
     json_t *cluster;
+    json_t *access;  // for each part of the access rules, the newest file that has it
     const struct backup_manifest **members;  // ends with NULL
     size_t replaced;                         // members that an earlier run has finished
     struct backup_names names;               // with --until
@@ -234,9 +235,67 @@ static enum cli_exit restore_member(struct restoring *self, size_t index,
     return exit;
 }
 
+// --- Access does not go back in time with the data.
+
+// Makes `other` the source of each part that it has, unless it is older.
+static void offer_access(json_t *sources, json_t *other) {
+    static const char *const parts[] = {"revocations", "grants", "tokens", "settings"};
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        const json_t *best = json_object_get(sources, parts[i]);
+        if (json_object_get(other, parts[i]) != NULL &&
+            (best == NULL || backup_stale_supersedes(other, best))) {
+            (void)json_object_set(sources, parts[i], other);
+        }
+    }
+}
+
+static void find_newest_access(struct restoring *self) {
+    const struct backup_history history = {self->inventory->store,
+                                           backup_json_text(self->cluster, "cluster_id"),
+                                           BACKUP_HISTORY_ACCESS};
+    struct backup_snapshots snapshots;
+    struct err err;
+    json_t *list = json_array();
+    bool is_complete = backup_history_read(&history, BACKUP_LATEST, &snapshots, &err) == STATUS_OK;
+    if (is_complete && snapshots.unreadable.status != STATUS_OK) {
+        is_complete = false;
+        err = snapshots.unreadable;
+    }
+    if (backup_cluster_list(self->inventory, list, &err) != STATUS_OK || !is_complete) {
+        cli_warn_always(
+            self->cli,
+            "warning: changes of grants, tokens and certificate revocations may be missed: %s",
+            err.message);
+    }
+    self->access = json_object();
+    offer_access(self->access, self->cluster);
+    json_t *snapshot = snapshots.before;
+    for (size_t i = json_array_size(list); i > 0; i--) {  // in time order, because of resets
+        json_t *it = json_array_get(list, i - 1);
+        if (backup_json_number(snapshot, "timestamp") < backup_json_number(it, "timestamp")) {
+            offer_access(self->access, snapshot);
+            snapshot = NULL;
+        }
+        if (strcmp(backup_json_text(it, "cluster_id"), history.cluster_id) == 0) {
+            offer_access(self->access, it);
+        }
+    }
+    offer_access(self->access, snapshot);
+    backup_snapshots_deinit(&snapshots);
+    json_decref(list);
+}
+
+static json_t *newest(const struct restoring *self, const char *part) {
+    return json_object_get(json_object_get(self->access, part), part);
+}
+
 static enum status restore_settings(struct restoring *self) {
     json_t *settings = json_object_get(self->cluster, "settings");
-    if (self->is_own && json_object_del(settings, "auth") == 0) {
+    if (!self->is_own) {
+        json_t *auth = json_incref(json_object_get(newest(self, "settings"), "auth"));
+        (void)json_object_del(settings, "auth");
+        (void)json_object_set_new(settings, "auth", auth);
+    } else if (json_object_del(settings, "auth") == 0) {
         cli_warn(self->cli, "the backup has auth=log; this cluster keeps its current setting");
     }
     for (void *it = json_object_iter(settings); it != NULL;
@@ -266,12 +325,15 @@ static enum status restore_grants(struct restoring *self) {
     self->is_own = strcmp(backup_json_text(self->cluster, "cluster_id"), cluster_id) == 0;
     if (st == STATUS_OK && self->is_own) {
         st = backup_grants_drop_removed(self->cli, &self->session, grants, &self->err);
+    } else if (st == STATUS_OK) {
+        backup_grants_warn_of_removed(self->cli, grants, newest(self, "grants"));
+        grants = newest(self, "grants");
     }
     return st == STATUS_OK ? backup_grants_add(&self->session, grants, "*", &self->err) : st;
 }
 
 static enum status restore_tokens(struct restoring *self) {
-    const json_t *tokens = json_object_get(self->cluster, "tokens");
+    const json_t *tokens = newest(self, "tokens");
     json_t *skipped = json_object_get(self->report, "tokens_skipped");
     if (json_array_size(tokens) == 0) { return STATUS_OK; }
     if (!args_flag(&self->cli->args, "tokens")) {
@@ -301,49 +363,8 @@ static enum status restore_jobs(struct restoring *self) {
     return st;
 }
 
-static const json_t *newer_of(const json_t *best, const json_t *other) {
-    if (json_object_get(other, "revocations") == NULL) { return best; }
-    return backup_stale_supersedes(other, best) ? other : best;
-}
-
-// A key stays lost when the data goes back in time, so this takes the cluster's newest list.
-static json_t *newest_revocations(const struct restoring *self) {
-    const struct backup_history history = {self->inventory->store,
-                                           backup_json_text(self->cluster, "cluster_id"),
-                                           BACKUP_HISTORY_ACCESS};
-    struct backup_snapshots snapshots;
-    struct err err;
-    json_t *list = json_array();
-    bool is_complete = backup_history_read(&history, BACKUP_LATEST, &snapshots, &err) == STATUS_OK;
-    if (is_complete && snapshots.unreadable.status != STATUS_OK) {
-        is_complete = false;
-        err = snapshots.unreadable;
-    }
-    if (backup_cluster_list(self->inventory, list, &err) != STATUS_OK || !is_complete) {
-        cli_warn_always(self->cli, "warning: certificate revocations may be missed: %s",
-                        err.message);
-    }
-    const json_t *best = self->cluster;
-    const json_t *snapshot = snapshots.before;
-    for (size_t i = json_array_size(list); i > 0; i--) {  // in time order, because of resets
-        const json_t *it = json_array_get(list, i - 1);
-        if (backup_json_number(snapshot, "timestamp") < backup_json_number(it, "timestamp")) {
-            best = newer_of(best, snapshot);
-            snapshot = NULL;
-        }
-        if (strcmp(backup_json_text(it, "cluster_id"), history.cluster_id) == 0) {
-            best = newer_of(best, it);
-        }
-    }
-    best = newer_of(best, snapshot);
-    json_t *result = json_incref(json_object_get(best, "revocations"));
-    backup_snapshots_deinit(&snapshots);
-    json_decref(list);
-    return result;
-}
-
 static enum status restore_revocations(struct restoring *self) {
-    json_t *revocations = newest_revocations(self);
+    const json_t *revocations = newest(self, "revocations");
     json_t *skipped = json_array();
     json_t *added = json_array();
     const enum status st =
@@ -361,9 +382,10 @@ static enum status restore_revocations(struct restoring *self) {
                         backup_json_text(it, "subject"), backup_json_text(it, "reason"));
     }
     (void)json_object_set_new(self->report, "revocations_skipped", skipped);
-    json_decref(revocations);
     return st;
 }
+
+// --- The whole
 
 static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_fn restore) {
     struct cli *cli = self->cli;
@@ -372,6 +394,7 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
                              "keyspaces_skipped", "tokens_skipped", "keyspaces_missing",
                              self->missing, "keyspaces_incomplete", self->incomplete);
     backup_stale_warn(cli, self->cluster, id);
+    find_newest_access(self);
     if (restore_revocations(self) != STATUS_OK) { return cli_fail_err(cli, &self->err, NULL); }
     for (size_t i = 0; self->members[i] != NULL; i++) {
         const enum cli_exit exit = restore_member(self, i, restore);
@@ -414,6 +437,7 @@ enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_restor
     json_decref(self.incomplete);
     mem_free(self.members);
     json_decref(self.cluster);
+    json_decref(self.access);
     json_decref(self.report);
     session_close(&self.session);
     return exit;

@@ -494,7 +494,7 @@ static enum status add_contents(struct restoring *self) {
         st = backup_records_import(self->cli, &self->session, spec->of, spec->records, &self->err);
     }
     if (st != STATUS_OK || self->target.keyspace != 0) { return st; }
-    return backup_definition_add_grants(self->cli, &self->session, spec->of, &self->err);
+    return backup_grants_restore(self->cli, &self->session, spec, &self->err);
 }
 
 // Tells whether the keyspace has its name, though the answer that says so was lost.

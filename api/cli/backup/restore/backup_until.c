@@ -366,7 +366,7 @@ enum status backup_until_access(const struct backup_until *self, json_t **cluste
     json_t *access = snapshots.before;
     if (access == NULL && *cluster == NULL && snapshots.after != NULL) {
         access = snapshots.after;
-        cli_warn(self->cli, "warning: settings, grants and tokens are those of a later time, %s",
+        cli_warn(self->cli, "warning: the settings are those of a later time, %s",
                  backup_json_text(access, "timestamp_text"));
     }
     if (st == STATUS_OK && snapshots.unreadable.status != STATUS_OK) {

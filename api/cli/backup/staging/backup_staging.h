@@ -223,6 +223,16 @@ NODISCARD enum status backup_staging_delete(const struct session *session,
                                             const struct backup_staging *staging,
                                             const char *new_name, struct err *err);
 
+// --- Gives a new keyspace its grants.
+// Invariants: a grant that is known to have been removed is not restored.
+// See:        tests/cluster/backup/backup_catalog_test.py
+
+// In another cluster than the source's, these are the newest that were saved.
+NODISCARD enum status backup_grants_restore(struct cli *cli, const struct session *staging,
+                                            const struct backup_restore *spec, struct err *err);
+// Names the saved grants that the newest list lacks.
+void backup_grants_warn_of_removed(struct cli *cli, const json_t *saved, const json_t *newest);
+
 // --- Keeps `restore --resume` from starting a restore a second time.
 // Invariants: from cluster version 11, a keyspace's fence holds the plan of its last --replace.
 
