@@ -359,11 +359,35 @@ class SurvivalTest(ReplaceCase):
         self.commit(pb.Mutation(emit=pb.Effect(topic="mail", key=b"a", payload=b"ship")))
         saved = self.effects()
         self.command("backup create KS --to DIR")
-        for options, returns in ("", False), ("", False), ("--swap", True), ("", True), ("--rows-only", False):
+        for options, returns in ("--rows-only", False), ("", True), ("--swap", True), ("", True), ("--rows-only", False):
             if self.effects():
                 self.command(f"outbox skip KS mail a {saved[b'ship'][1]}")
             warnings = self.command(f"backup restore DIR --into KS --replace {options}").stderr
             self.assertEqual((self.effects(), "even if they have been delivered" in warnings), (saved if returns else {}, returns))
+
+    # Regression: a job's row went back to `queued`, but its consumed message did not return.
+    def test_consumed_messages_return_with_their_rows(self):
+        for topic in "mail", "unused":
+            self.command(f"outbox topics create KS {topic}")
+        self.txn("put other 1")
+        self.txn("put a queued", "emit mail a consumed", "emit mail b moved", "emit mail z waiting")
+        saved = self.effects()
+        self.command("backup create KS --to DIR")
+        self.command("outbox topics delete KS unused")
+        self.commit(pb.Mutation(put=pb.Put(key=b"a", value=b"done")),
+                    pb.Mutation(consume=pb.EffectRef(topic="mail", key=b"a", position=saved[b"consumed"][1])))
+        bury = pb.OutboxAmendRequest(keyspace=self.name, amendment=pb.AMENDMENT_BURY, reason="refused",
+                                     effects=[pb.EffectRef(topic="mail", key=b"b", position=saved[b"moved"][1])])
+        rpc.OutboxStub(self.node.channel).Amend(bury, timeout=60)
+        line = "backup restore DIR --into KS --replace"
+        self.assertEqual([self.ask(f"{line} --plan {it}")["requeued"] for it in ("", "--prefix a", "--prefix o")], [1, 1, 0])
+        self.assertEqual(self.ask(line + " --prefix o")["requeued"], 0)
+        self.kill_at(line, "reopen")
+        self.assertEqual(self.command("backup restore --into KS --resume").stderr, "")
+        self.assertEqual((self.effects(dead=True), self.effects()), ({b"moved": saved.pop(b"moved")}, saved))
+        self.command(f"outbox skip KS mail a {saved[b'consumed'][1]}")
+        self.assertEqual((self.ask(line + " --prefix a")["requeued"], self.effects(), self.rows()[b"a"][0]), (1, saved, b"queued"))
+        self.assertEqual([it["name"] for it in self.ask("outbox topics list KS")["topics"]], ["mail"])
 
     def test_a_recreated_keyspace_gets_the_outbox_outcomes_and_settings_of_the_backup(self):
         self.command("keyspace alter KS --regions region1 --retention 36h")

@@ -136,8 +136,9 @@ struct backup_source *backup_records_changed(const struct session *session,
 struct backup_source *backup_records_open(const struct backup_inventory *inventory,
                                           const struct backup_manifest *backup);
 
-// Opens the outcomes among the records. Closing it leaves them open.
+// These open the outcomes or the messages among the records. Closing them leaves those open.
 struct backup_source *backup_records_outcomes(struct backup_source *records);
+struct backup_source *backup_records_messages(struct backup_source *records);
 
 // Adds a state to the session's keyspace, which must have the topics of of->definition. Skips
 // `gone` records, and may be repeated. Below cluster version 11 it only warns.

@@ -84,11 +84,12 @@ struct backup_source *backup_records_open(const struct backup_inventory *invento
     return &self->source;
 }
 
-// --- Outcomes alone
+// --- Outcomes or messages alone
 
-struct outcomes {
+struct kind {
     struct backup_source source;  // first
     struct backup_source *records;
+    bool messages;
 };
 
 bool backup_record_is_message(const struct backup_row *row) {
@@ -97,27 +98,36 @@ bool backup_record_is_message(const struct backup_row *row) {
     return command_fact_decode(&record, &fact) == STATUS_OK && fact.topic != 0;
 }
 
-static enum status next_outcome(struct backup_source *source, struct backup_row *out,
+static enum status next_of_kind(struct backup_source *source, struct backup_row *out,
                                 struct err *err) {
-    struct backup_source *records = ((struct outcomes *)source)->records;
+    struct backup_source *records = ((struct kind *)source)->records;
     enum status st = STATUS_OK;
     do {
         st = records->next(records, out, err);
-    } while (st == STATUS_OK && out->key.size > 0 && backup_record_is_message(out));
+    } while (st == STATUS_OK && out->key.size > 0 &&
+             backup_record_is_message(out) != ((struct kind *)source)->messages);
     return st;
 }
 
-static void rewind_outcomes(struct backup_source *source) {
-    struct backup_source *records = ((struct outcomes *)source)->records;
+static void rewind_kind(struct backup_source *source) {
+    struct backup_source *records = ((struct kind *)source)->records;
     records->rewind(records);
 }
 
-static void close_outcomes(struct backup_source *source) {
+static void close_kind(struct backup_source *source) {
     mem_free(source);
 }
 
-struct backup_source *backup_records_outcomes(struct backup_source *records) {
-    struct outcomes *self = mem_alloc(sizeof(*self));
-    *self = (struct outcomes){{next_outcome, rewind_outcomes, close_outcomes}, records};
+static struct backup_source *open_kind(struct backup_source *records, bool messages) {
+    struct kind *self = mem_alloc(sizeof(*self));
+    *self = (struct kind){{next_of_kind, rewind_kind, close_kind}, records, messages};
     return &self->source;
+}
+
+struct backup_source *backup_records_outcomes(struct backup_source *records) {
+    return open_kind(records, false);
+}
+
+struct backup_source *backup_records_messages(struct backup_source *records) {
+    return open_kind(records, true);
 }

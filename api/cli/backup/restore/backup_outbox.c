@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Makes the outbox of an in-place restore's target agree with the restored rows.
 #include "api/cli/backup/restore/backup_restore_internal.h"
+#include "api/cli/base/text.h"
+#include "api/cli/formats/keyset.h"
+#include "txn/command/command_outbox.h"
 #include "txn/command/command_records.h"
 
 static void ignore(void *ctx, const char *topic, const Lightcone__V1__WaitingEffect *it) {
@@ -25,15 +28,153 @@ enum status backup_outbox_undo(struct backup_outbox *self, struct err *err) {
     return st;
 }
 
-enum status backup_outbox_count(struct backup_outbox *self, struct backup_source *records,
-                                struct err *err) {
+// --- The saved records that the target needs
+
+// Its own backup adds only the messages that it has lost. A requeued one has another position, so
+// they are compared by ID.
+struct missing {
+    struct backup_source source;  // first
+    struct backup_source *records;
+    bool takes_all;
+    struct keyset present;
+    struct buf name;
+};
+
+static void note_present(void *ctx, const char *topic, const Lightcone__V1__WaitingEffect *it) {
+    struct missing *self = ctx;
+    (void)topic;
+    buf_reset(&self->name);
+    text_addf(&self->name, "%s ", it->id);
+    text_add(&self->name, slice_make(it->effect->key.data, it->effect->key.len));
+    (void)keyset_add(&self->present, buf_slice(&self->name));
+}
+
+// Returns false for anything but a message or a dead letter.
+static bool decode(const struct backup_row *row, struct command_fact *out) {
+    const struct command_record record = {.key = row->key, .value = row->value};
+    return command_fact_decode(&record, out) == STATUS_OK && out->topic != 0;
+}
+
+static bool is_missing(struct missing *self, const struct backup_row *row) {
+    struct command_fact fact;
+    struct command_outbox_row message;
+    if (!decode(row, &fact) ||
+        command_outbox_record_decode(row->value, (fact.topic & COMMAND_TOPIC_DEAD) != 0,
+                                     &message) != STATUS_OK) {
+        return false;
+    }
+    buf_reset(&self->name);
+    text_hex(&self->name, slice_make(fact.txn.v, sizeof(fact.txn.v)));
+    text_addf(&self->name, "-%u ", (unsigned)message.emit.ordinal);
+    text_add(&self->name, fact.start);
+    return !keyset_has(&self->present, buf_slice(&self->name));
+}
+
+static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
+    struct missing *self = (struct missing *)source;
+    enum status st = STATUS_OK;
+    do {
+        st = self->records->next(self->records, out, err);
+    } while (st == STATUS_OK && out->key.size > 0 && !self->takes_all && !is_missing(self, out));
+    return st;
+}
+
+static void rewind_missing(struct backup_source *source) {
+    struct missing *self = (struct missing *)source;
+    self->records->rewind(self->records);
+}
+
+static void close_missing(struct backup_source *source) {
+    struct missing *self = (struct missing *)source;
+    keyset_deinit(&self->present);
+    buf_deinit(&self->name);
+}
+
+// The caller closes `out`, whatever the status.
+static enum status open_missing(const struct backup_outbox *self, struct backup_source *records,
+                                struct missing *out, struct err *err) {
+    *out = (struct missing){{next, rewind_missing, close_missing},
+                            records,
+                            .takes_all = self->foreign || self->target->keyspace == 0};
+    keyset_init(&out->present);
+    buf_init(&out->name, TEXT_BUF_MAX);
+    if (out->takes_all) { return STATUS_OK; }
+    struct backup_effects all = {self->name, .until = UINT64_MAX, .range = self->range,
+                                 .visit = note_present, .ctx = out};
+    const enum status st = backup_effects_amend(self->target, &all, err);
+    all.amendment = LIGHTCONE__V1__AMENDMENT__AMENDMENT_DROP;
+    return st == STATUS_OK ? backup_effects_amend(self->target, &all, err) : st;
+}
+
+// Counts the pending messages, and appends the topics of all messages to `topics`.
+static enum status survey(struct backup_outbox *self, struct backup_source *records,
+                          const json_t *definition, json_t *topics, struct err *err) {
+    const json_t *saved = json_object_get(definition, "topics");
+    bool used[COMMAND_TOPICS_MAX] = {0};
     struct backup_row row;
     enum status st = STATUS_OK;
     while ((st = records->next(records, &row, err)) == STATUS_OK && row.key.size > 0) {
-        const struct command_record record = {.key = row.key, .value = row.value};
         struct command_fact fact;
-        self->requeued += command_fact_decode(&record, &fact) == STATUS_OK && fact.topic != 0 &&
-                          (fact.topic & COMMAND_TOPIC_DEAD) == 0;
+        if (!decode(&row, &fact)) { continue; }
+        self->requeued += (fact.topic & COMMAND_TOPIC_DEAD) == 0;
+        for (size_t i = 0; i < json_array_size(saved) && i < COMMAND_TOPICS_MAX; i++) {
+            json_t *topic = json_array_get(saved, i);
+            if (used[i] || backup_json_number(topic, "id") != (fact.topic & ~COMMAND_TOPIC_DEAD)) {
+                continue;
+            }
+            used[i] = true;
+            (void)json_array_append(topics, topic);
+        }
     }
+    return st;
+}
+
+enum status backup_outbox_count(struct backup_outbox *self, struct backup_source *records,
+                                struct err *err) {
+    struct missing missing;
+    enum status st = open_missing(self, records, &missing, err);
+    if (st == STATUS_OK) { st = survey(self, &missing.source, NULL, NULL, err); }
+    close_missing(&missing.source);
+    return st;
+}
+
+// A topic that was deleted since the target's own backup returns only with its messages.
+static enum status add_missing(struct backup_outbox *self, struct cli *cli,
+                               const struct backup_manifest *staged, struct backup_source *missing,
+                               struct err *err) {
+    json_t *used = json_object();
+    json_t *topics = cli_json_array(used, "topics");
+    // Reading twice would lengthen the fence by all the outcomes of another keyspace.
+    enum status st =
+        self->foreign ? STATUS_OK : survey(self, missing, staged->definition, topics, err);
+    missing->rewind(missing);
+    if (st == STATUS_OK) {
+        st = backup_definition_add_topics(self->target, self->foreign ? staged->definition : used,
+                                          false, err);
+    }
+    if (st == STATUS_OK && (self->foreign || json_array_size(topics) > 0)) {
+        // The first pass has found that no pin keeps the records. The fence does, however.
+        struct backup_manifest of = *staged;
+        of.records.inexact = false;
+        st = backup_records_import(cli, self->target, &of, missing, err);
+    }
+    json_decref(used);
+    return st;
+}
+
+enum status backup_outbox_restore(struct backup_outbox *self, struct cli *cli,
+                                  const struct session *staging, uint64_t at, struct err *err) {
+    struct backup_manifest staged = {.timestamp = at};
+    enum status st = backup_describe(staging, &staged, err);
+    if (st == STATUS_OK &&
+        (self->foreign || json_array_size(json_object_get(staged.definition, "topics")) > 0)) {
+        struct backup_source *records = backup_records_of(staging, &staged);
+        struct missing missing;
+        st = open_missing(self, records, &missing, err);
+        if (st == STATUS_OK) { st = add_missing(self, cli, &staged, &missing.source, err); }
+        close_missing(&missing.source);
+        records->close(records);
+    }
+    backup_manifest_deinit(&staged);
     return st;
 }

@@ -92,7 +92,7 @@ enum cli_exit backup_preview(struct cli *cli, const struct backup_restore *spec,
                                          .only_counts = true};
     enum status st = backup_diff_preview(&diff, spec->rows, note_change, &self, &err);
     if (st == STATUS_OK && target->keyspace != 0) { st = backup_outbox_undo(&self.outbox, &err); }
-    if (st == STATUS_OK && spec->records != NULL && (foreign || target->keyspace == 0)) {
+    if (st == STATUS_OK && spec->records != NULL && spec->inventory != NULL) {
         st = backup_outbox_count(&self.outbox, spec->records, &err);
     }
     if (st == STATUS_OK && cli->format == CLI_JSON) {

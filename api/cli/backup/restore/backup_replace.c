@@ -276,17 +276,23 @@ static enum status adjust_outbox(struct run *self) {
                                    "messages of undone commits may still be pending");
         return STATUS_OK;
     }
-    const enum status st = backup_outbox_undo(&outbox, &self->err);
+    const bool is_live = self->restore.plan.pinned != 0;
+    enum status st = backup_outbox_undo(&outbox, &self->err);
+    if (st == STATUS_OK && (outbox.foreign || !is_live)) {
+        if (has_staging(self)) {
+            st = backup_outbox_restore(&outbox, self->cli, &self->staging.session,
+                                       self->staging.fence.frozen, &self->err);
+        } else {
+            cli_warn(self->cli,
+                     "warning: the backup's outbox was deleted with the staging keyspace");
+        }
+    }
     self->report.requeued = outbox.requeued;
     self->report.dead_letters = outbox.dead_letters;
-    self->report.has_topics = outbox.has_topics && !outbox.foreign;
-    if (st != STATUS_OK || !plans(self, BACKUP_PLAN_FOREIGN)) { return st; }
-    if (!has_staging(self)) {
-        cli_warn(self->cli, "warning: the backup's outbox was deleted with the staging keyspace");
-        return STATUS_OK;
-    }
-    return backup_effects_copy(self->cli, &self->staging.session, self->staging.fence.frozen,
-                               &self->target.session, &self->err);
+    const bool omits_records = self->spec->of != NULL && self->spec->records == NULL;
+    self->report.lacks_messages =
+        outbox.has_topics && !outbox.foreign && (is_live || omits_records);
+    return st;
 }
 
 // An open shard shows that the other steps are done. Repeating them would undo later work.

@@ -184,9 +184,13 @@ static enum status check_residency(const struct backup_manifest *source,
                    option, saved, present);
 }
 
-// If the source itself stays in place, its outbox and outcomes are newer than the saved ones.
+// If the source itself stays in place, it still has its outcomes, but not the consumed messages.
+static bool keeps_outcomes(const struct restoring *self) {
+    return self->in_place && !self->foreign;
+}
+
 static bool imports_records(const struct restoring *self) {
-    return self->spec->records != NULL && (self->foreign || !self->in_place);
+    return self->spec->records != NULL && (self->spec->inventory != NULL || !keeps_outcomes(self));
 }
 
 // This comes before the target changes, because the process may not see the end of the restore.
@@ -478,6 +482,16 @@ static enum status merge_homes(struct restoring *self) {
     return backup_home_peers_finish(self->peers, &records, self->report.other_homes, &self->err);
 }
 
+static enum status import_records(struct restoring *self) {
+    const struct backup_restore *spec = self->spec;
+    struct backup_source *messages = backup_records_messages(spec->records);
+    const enum status st =
+        backup_records_import(self->cli, &self->session, spec->of,
+                              keeps_outcomes(self) ? messages : spec->records, &self->err);
+    messages->close(messages);
+    return st;
+}
+
 // A keyspace that is replaced keeps its own grants and topic settings.
 static enum status add_contents(struct restoring *self) {
     const struct backup_restore *spec = self->spec;
@@ -491,7 +505,7 @@ static enum status add_contents(struct restoring *self) {
     if (st == STATUS_OK && spec->all_homes) {
         st = merge_homes(self);
     } else if (st == STATUS_OK && imports_records(self)) {
-        st = backup_records_import(self->cli, &self->session, spec->of, spec->records, &self->err);
+        st = import_records(self);
     }
     if (st != STATUS_OK || self->target.keyspace != 0) { return st; }
     return backup_grants_restore(self->cli, &self->session, spec, &self->err);

@@ -79,7 +79,12 @@ struct backup_outbox {
 
 // Dead-letters the messages of undone commits, and requeues those of commits that come back.
 NODISCARD enum status backup_outbox_undo(struct backup_outbox *self, struct err *err);
-// Counts the saved messages that become pending.
+// Adds what the staging keyspace had at its fence: all records of another keyspace, or the target's
+// own messages that have been consumed since.
+NODISCARD enum status backup_outbox_restore(struct backup_outbox *self, struct cli *cli,
+                                            const struct session *staging, uint64_t at,
+                                            struct err *err);
+// Counts the saved messages that this would make pending.
 NODISCARD enum status backup_outbox_count(struct backup_outbox *self, struct backup_source *records,
                                           struct err *err);
 

@@ -75,7 +75,8 @@ static enum status amend_topic(const struct session *session, struct backup_effe
     request.topic = topic;
     request.start = (ProtobufCBinaryData){range->start.size, (uint8_t *)range->start.data};
     request.end = (ProtobufCBinaryData){range->end.size, (uint8_t *)range->end.data};
-    request.dead = revives(effects);
+    request.dead =
+        revives(effects) || effects->amendment == LIGHTCONE__V1__AMENDMENT__AMENDMENT_DROP;
     request.limit = PAGE_EFFECTS;
     const size_t mark = arena_mark();
     do {
@@ -127,19 +128,5 @@ enum status backup_effects_amend(const struct session *session, struct backup_ef
     if (list->n_topics > 0 && effects->after < effects->until) {
         st = fan_out(session, amend_range, &(struct amending){session, effects, list}, err);
     }
-    return st;
-}
-
-enum status backup_effects_copy(struct cli *cli, const struct session *from, uint64_t at,
-                                const struct session *to, struct err *err) {
-    struct backup_manifest state = {.timestamp = at};
-    enum status st = backup_describe(from, &state, err);
-    if (st == STATUS_OK) { st = backup_definition_add_topics(to, state.definition, false, err); }
-    if (st == STATUS_OK) {
-        struct backup_source *records = backup_records_of(from, &state);
-        st = backup_records_import(cli, to, &state, records, err);
-        records->close(records);
-    }
-    backup_manifest_deinit(&state);
     return st;
 }

@@ -145,7 +145,7 @@ static void print_dead_letters(struct cli *cli, const struct backup_report *repo
     }
     if (report->requeued > 0) {
         (void)fprintf(cli->out,
-                      "dead letters of an undone restore, now pending again: %" PRIu64 "\n",
+                      "outbox messages of the restored time, now pending again: %" PRIu64 "\n",
                       report->requeued);
     }
 }
@@ -255,7 +255,7 @@ void backup_report_print(struct cli *cli, const struct backup_restore *spec,
     } else {
         print_text(cli, spec, plan, report);
     }
-    if (report->in_place && !report->aborted && report->has_topics) {
+    if (report->in_place && !report->aborted && report->lacks_messages) {
         cli_warn(cli, "warning: messages delivered since the restored time are not delivered "
                       "again, even where their consumers' writes were undone");
     }

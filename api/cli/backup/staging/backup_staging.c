@@ -149,7 +149,7 @@ static enum status store_plan(const struct session *staging, const struct backup
                        "this restore was aborted, or was started for another keyspace");
     }
     // The staged messages are later read as of this fence.
-    if ((stored.flags & BACKUP_PLAN_FOREIGN) != 0 && fence->frozen < plan->timestamp) {
+    if (stored.pinned == 0 && fence->frozen < plan->timestamp) {
         return err_set(err, STATUS_CLOCK_AHEAD,
                        "the backup is ahead of the cluster's time: abort, and correct the clocks");
     }

@@ -289,10 +289,10 @@ void backup_locks_print(const struct backup_locks *self, FILE *out);
 void backup_locks_json(const struct backup_locks *self, json_t *object);
 
 // --- What an in-place restore does to the outbox.
-// Invariants: both functions may be repeated. They expect fenced keyspaces.
+// Invariants: it may be repeated. An amendment expects a fenced keyspace.
 
 // The pending effects of all topics that were committed in (after, until]. With AMENDMENT_BACK,
-// those that a restore after `until` has made dead letters.
+// those that a restore after `until` has made dead letters. With AMENDMENT_DROP, all dead letters.
 struct backup_effects {
     const char *keyspace;
     uint64_t after;
@@ -308,10 +308,6 @@ struct backup_effects {
 NODISCARD enum status backup_effects_amend(const struct session *session,
                                            struct backup_effects *effects, struct err *err);
 
-// Adds the topics, effects and outcomes that one keyspace had at a timestamp to another.
-NODISCARD enum status backup_effects_copy(struct cli *cli, const struct session *from, uint64_t at,
-                                          const struct session *to, struct err *err);
-
 // --- Prints the result of a restore.
 // Invariants: with --format json, exactly one value is printed.
 
@@ -325,7 +321,7 @@ struct backup_report {
     const struct backup_scope *range;  // NULL = all keys
     bool in_place;
     bool aborted;
-    bool has_topics;
+    bool lacks_messages;  // it has topics, and the source does not have their messages
     uint64_t rows_changed;
     uint64_t dead_letters;
     uint64_t requeued;
