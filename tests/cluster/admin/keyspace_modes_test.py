@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Creating, backing up and restoring strict keyspaces and record keyspaces."""
 import json
+import re
 import select
 import subprocess
 import tempfile
@@ -58,8 +59,9 @@ class ModeCase(CommandCase):
         return self.node.data_service.Commit(pb.CommitRequest(keyspace=self.keyspace, mutations=mutations, raw=True), timeout=60).timestamp
 
     def records(self, suffix: str = "") -> dict[bytes, bytes]:
+        """Leaves out the mod revision, which only a restored record stores: a zero and a varint."""
         pages = self.node.data_service.Scan(pb.ScanRequest(keyspace=self.keyspace + suffix, raw=True), timeout=60)
-        return {row.key: row.value for page in pages for row in page.rows}
+        return {row.key: re.sub(rb"\A\0[\x80-\xff]+[\0-\x7f]", b"", row.value) for page in pages for row in page.rows}
 
 
 class RecordTest(ModeCase):

@@ -56,6 +56,23 @@ class RestoredTest(unittest.TestCase):
         self.command("keyspace delete copy")
         self.check("keyspace delete etcd", "keyspace restore copy --name etcd")
 
+    # Regression: restored keys got new mod revisions in key order, which reordered a queue.
+    def test_mod_revisions_are_kept(self) -> None:
+        def revisions() -> list[tuple[bytes, int]]:
+            self.cluster.wait_until_served()
+            return [(it.key, it.mod_revision) for it in self.client.Range(**EVERYTHING).kvs]
+
+        for key in b"c", b"a", b"d", b"b":
+            self.client.Put(key=key)
+        self.command("backup create etcd --to DIR")
+        saved = revisions()
+        for options in "", "--swap", "":
+            self.client.DeleteRange(key=b"c")
+            self.client.Put(key=b"a", value=b"undone")
+            printed = self.cluster.lightcone("backup", "restore", self.folder, "--into", "etcd", "--replace", *options.split()).stdout
+            self.assertEqual(revisions(), saved)
+            self.assertEqual("rows changed: 2;" in printed, not options, printed)
+
     def test_a_restored_lease_expires(self) -> None:
         self.client.LeaseGrant(ID=8, TTL=5)
         self.client.Put(key=b"brief", lease=8)

@@ -3,6 +3,7 @@
 // reading back is another pass that writes, and the last pass finds nothing to write.
 #include "api/cli/backup/restore/backup_restore_internal.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"
 #include "dataplane/base/system_time.h"
 #include "dataplane/hlc/hlc.h"
@@ -42,7 +43,10 @@ static enum status walk_sources(struct backup_diff *self, struct backup_source *
         if (st != STATUS_OK || (a.key.size == 0 && b.key.size == 0)) { break; }
         progress_show(&progress, count, 0);
         order = compare_keys(a.key, b.key);
-        if (backup_rows_equal(&a, &b) && !is_dropped(self, &a)) { continue; }
+        if ((backup_rows_equal(&a, &b) || backup_revisions_equal(&a, &b)) &&
+            !is_dropped(self, &a)) {
+            continue;
+        }
         if (!visitor.visit(visitor.ctx, order <= 0 ? &a : &absent, order >= 0 ? &b : &absent)) {
             break;
         }
@@ -74,6 +78,7 @@ struct pass {
     struct backup_diff *diff;
     struct pipeline *pipeline;
     struct backup_throttle throttle;
+    struct buf revised;
 };
 
 static bool is_gone(const struct backup_row *row, uint64_t now) {
@@ -93,7 +98,9 @@ static bool write_row(void *ctx, const struct backup_row *from, const struct bac
     const bool removes = is_gone(from, now) || is_dropped(diff, from);
     if ((removes && is_gone(to, now)) || is_left_alone(diff, from, to)) { return true; }
     const struct pipeline_row removal = {to->key, .deletes = true};
-    const struct pipeline_row put = {from->key, from->value, .type = from->type,
+    struct backup_row row = *from;
+    backup_revision_keep(diff->to, &row, &self->revised);
+    const struct pipeline_row put = {from->key, row.value, .type = from->type,
                                      .lifetime = {LIFETIME_UNTIL, from->expires_at}};
     diff->changed++;
     backup_throttle(&self->throttle, from);
@@ -108,7 +115,9 @@ static enum status write_pass(struct backup_diff *self, struct err *err) {
     enum status st = bulk_create(self->cli, self->to, options, &pass.pipeline, err);
     if (st != STATUS_OK) { return st; }
     if (self->locks != NULL) { backup_locks_reset(self->locks); }
+    buf_init(&pass.revised, TEXT_BUF_MAX);
     st = walk(self, write_row, &pass, err);
+    buf_deinit(&pass.revised);
     if (!pipeline_finish(pass.pipeline, &failure) && st == STATUS_OK) {
         *err = failure.err;
         st = err->status;

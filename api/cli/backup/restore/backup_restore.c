@@ -88,6 +88,7 @@ struct restoring {
     char name[BACKUP_NAME_SIZE];
     struct backup_row row;  // at which the source stands
     struct buf record;      // its value, if add_metadata made that
+    struct buf revised;     // or if it has gained its mod revision
     struct digest written;  // the rows before it
     uint64_t ending;        // those of them that have an end
     uint64_t ended;         // and those that are not there for that reason
@@ -361,6 +362,7 @@ static enum status step(struct restoring *self) {
     if (st == STATUS_OK && self->mode.records && self->row.key.size > 0 && self->row.type == 0) {
         add_metadata(self);
     }
+    if (st == STATUS_OK) { backup_revision_keep(&self->session, &self->row, &self->revised); }
     return st;
 }
 
@@ -650,7 +652,9 @@ enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *spec)
     exit = session_open(cli, &(struct session_options){.raw = true}, &self.session);
     if (exit != CLI_OK) { return exit; }
     buf_init(&self.record, TEXT_BUF_MAX);
+    buf_init(&self.revised, TEXT_BUF_MAX);
     exit = restore(&self);
+    buf_deinit(&self.revised);
     buf_deinit(&self.record);
     if (self.narrowed.rows != NULL) { self.narrowed.rows->close(self.narrowed.rows); }
     if (self.narrowed.records != NULL) { self.narrowed.records->close(self.narrowed.records); }

@@ -288,6 +288,15 @@ void backup_locks_reset(struct backup_locks *self);
 void backup_locks_print(const struct backup_locks *self, FILE *out);
 void backup_locks_json(const struct backup_locks *self, json_t *object);
 
+// --- Keeps the mod revisions of etcd keys, which are otherwise those of their commits.
+// Invariants: other rows stay as they are, and so do all rows below cluster version 14.
+// See:        tests/cluster/etcd/restored_test.py
+
+// Makes the row's value carry its revision. It is then a view into `scratch`.
+void backup_revision_keep(const struct session *to, struct backup_row *row, struct buf *scratch);
+// Returns whether both are the same etcd key to a client, however they store its revision.
+bool backup_revisions_equal(const struct backup_row *a, const struct backup_row *b);
+
 // --- What an in-place restore does to the outbox.
 // Invariants: it may be repeated. An amendment expects a fenced keyspace.
 
