@@ -71,6 +71,7 @@ static struct backup_restore spec_of(const struct args *args) {
         .abort = args_flag(args, "abort"),
         .swap = args_flag(args, "swap"),
         .allow_empty = args_flag(args, "allow-empty"),
+        .lossy = args_flag(args, "lossy"),
         .all = args_flag(args, "all"),
         .replays = until != NULL,
         .latest = until != NULL && strcmp(until, "latest") == 0,
@@ -490,6 +491,10 @@ static const struct args_option options[] = {
      .placeholder = "PREFIX",
      .help = "restore counters with this key prefix as stocks, if the source does not record which "
              "are; may be repeated"},
+    {.name = "lossy",
+     .kind = ARGS_FLAG,
+     .help =
+         "restore only the newest of an active-active key's concurrent values, instead of failing"},
     {.name = "ignore-policy",
      .kind = ARGS_FLAG,
      .help =

@@ -49,7 +49,9 @@ class BackupTest(FilledCase):
 
     def test_a_past_state_restores_from_the_live_home(self) -> None:
         at = self.eu.delete("k") - 1
-        self.assertIn(OMITTED, self.cli("backup", "restore", self.in_eu, "--from", "live", "--at", at, "--into", "past"))
+        restore = "backup", "restore", self.in_eu, "--from", "live", "--at", at, "--into", "past"
+        self.assertRegex(self.cli(*restore, code=1), "would lose 1; .*keys: k\n  next: .* --lossy --resume;")
+        self.assertIn(OMITTED, self.cli(*restore, "--lossy", "--resume"))
         self.assertEqual(dict(self.connect("eu", "past").scan()), ROWS)
 
     def test_the_change_log_has_replicated_writes(self) -> None:
@@ -66,7 +68,7 @@ class BackupTest(FilledCase):
         self.conflict()
         follower.terminate()
         self.assertIn(OMITTED, follower.communicate(timeout=120)[1])
-        self.cli("backup", "restore", self.folder, "--until", "latest", "--into", "replayed")
+        self.cli("backup", "restore", self.folder, "--until", "latest", "--into", "replayed", "--lossy")
         self.check_restored("replayed", "eu", {key: value for key, value in ROWS.items() if key != b"n"})
 
     def test_an_import_refuses_counters_and_expiry_before_it_writes(self) -> None:

@@ -255,24 +255,29 @@ class MergeTest(RestoreCase):
         self.cli("backup", "verify", self.folder)
         self.cli("backup", "restore", self.folder, "--keyspace", self.in_us, "--into", "us-alone")
         self.assertEqual(list(dict(self.connect("us", "us-alone").scan())), b"both empty k order seats set sold-out".split())
-        printed = self.cli("backup", "restore", self.name, "--from", "live", "--at", moment, "--into", "past")
+        printed = self.cli("backup", "restore", self.name, "--from", "live", "--at", moment, "--into", "past", "--lossy")
         self.assertEqual(dict(self.connect("us", "past").scan()), self.MERGED)
         self.assertIn("1 left out: both", printed)
         self.assertNotIn("backup by", self.cli("pin", "list", self.in_us))
         self.erase()
-        report = self.json("backup", "restore", self.folder, "--into", self.name)
+        report = self.json("backup", "restore", self.folder, "--into", self.name, "--lossy")
         self.assertEqual((report["other_homes"][0]["merged"], report["concurrent_values"]), (True, [{"key": "both", "value": "eu"}]))
         self.reconnect()
         self.assertEqual(self.order(), self.ordered_at)
         self.check_rows(self.MERGED)
         self.check_sells_once(70)
 
-    def test_all_concurrent_values_are_counted(self) -> None:
+    # Regression: a restore dropped concurrent values, and exited with 0.
+    def test_concurrent_values_are_counted_and_dropped_only_on_request(self) -> None:
         with self.partitioned():
             for db, value in (self.eu, "eu"), (self.us, "us"):
                 db.commit(*(lightcone.put(f"both{number}", value) for number in range(120)))
         self.cli("backup", "create", self.name, "--to", self.folder)
-        report = self.json("backup", "restore", self.folder, "--into", f"{self.name}-copy")
+        restore = "backup", "restore", self.folder, "--into", self.name, "--replace"
+        self.eu.put("later", "kept")
+        self.assertIn("would lose 120;", self.cli(*restore, code=1))
+        self.assertEqual(self.eu.get("later"), b"kept")
+        report = self.json(*restore, "--resume", "--lossy")
         self.assertEqual((int(report["concurrent_value_count"]), len(report["concurrent_values"])), (120, 100))
 
     # Regression: a point-in-time restore lost a sale without listing it.
@@ -287,7 +292,7 @@ class MergeTest(RestoreCase):
         for follower in followers:
             saved(follower, moment)
             follower.kill()
-        self.assertNotIn("lost", self.restore("--until", moment, "--replace"))
+        self.assertNotIn("lost", self.restore("--until", moment, "--replace", "--lossy"))
         self.check_rows(self.MERGED)
 
     # Regression: a failed ClusterStatus counted as an old cluster, so the backup or segment lacked the state that a merge needs.
@@ -331,10 +336,10 @@ class MergeTest(RestoreCase):
         manifest = next(it for it in self.folder.glob("*/MANIFEST") if json.loads(it.read_text())["keyspace"] == self.in_us)
         for records in manifest.parent.glob("*.records"):
             records.write_text("damaged")
-        self.assertNotIn("twice", self.restore("--replace"))  # the replaced home still has them
+        self.assertNotIn("twice", self.restore("--replace", "--lossy"))  # the replaced home still has them
         self.assertEqual(self.order(), self.ordered_at)
         self.cli("keyspace", "delete", self.name)
-        output = self.cli("--format", "json", "backup", "restore", self.folder, "--into", self.name)
+        output = self.cli("--format", "json", "backup", "restore", self.folder, "--into", self.name, "--lossy")
         self.reconnect()
         self.check_rows(self.MERGED)
         self.assertGreater(self.order(), self.ordered_at)

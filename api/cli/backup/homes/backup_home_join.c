@@ -5,6 +5,8 @@
 #include "dataplane/base/minmax.h"
 #include "txn/crdt/crdt.h"
 
+#include <inttypes.h>
+
 // Finds the smallest key that is left, which is empty at the end.
 static enum status advance(struct backup_home_join *self, struct err *err) {
     self->key = SLICE_EMPTY;
@@ -116,4 +118,31 @@ uint64_t backup_home_join_position(const struct backup_home_join *self, uint32_t
         position = max_u64(position, reached.of[shard_home_number(home)].v);
     }
     return position;
+}
+
+// No write can create a concurrent value at will, so a restore cannot keep them.
+enum status backup_home_join_check(const struct backup_home_join *self, struct cli *cli, bool lossy,
+                                   struct err *err) {
+    const struct backup_key_list *values = &self->concurrent;
+    if (values->count == 0) { return STATUS_OK; }
+    struct buf keys;
+    buf_init(&keys, TEXT_BUF_MAX);
+    for (size_t i = 0; i < json_array_size(values->items) && i < BACKUP_KEYS_PRINTED; i++) {
+        text_addf(&keys, " %.60s", backup_json_text(json_array_get(values->items, i), "key"));
+    }
+    if (values->count > BACKUP_KEYS_PRINTED) { text_add_string(&keys, " ..."); }
+    if (lossy) {
+        cli_warn_always(cli,
+                        "warning: of concurrent values, only the newest is restored; %" PRIu64
+                        " left out:%s; --format json lists up to 100",
+                        values->count, text_string(&keys));
+    } else {
+        (void)err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "a restore keeps only the newest of concurrent values, and would lose %" PRIu64
+            "; --lossy accepts that; keys:%.100s",
+            values->count, text_string(&keys));
+    }
+    buf_deinit(&keys);
+    return lossy ? STATUS_OK : STATUS_FAILED_PRECONDITION;
 }

@@ -9,8 +9,6 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 
-#include <inttypes.h>
-
 // --- Opening
 
 // Backups of release 0.3 do not list the homes, so all that have a backup count.
@@ -114,7 +112,7 @@ static json_t *command_for(const struct backup_manifest *of, uint64_t at) {
     (void)text_format_timestamp(at, time);
     const bool is_live = of->store == NULL;
     const bool has_time = is_live || at != of->timestamp;
-    return json_sprintf("lightcone backup restore %s%s%s%s --into NAME --ignore-policy",
+    return json_sprintf("lightcone backup restore %s%s%s%s --into NAME --ignore-policy --lossy",
                         is_live ? "" : "DIR --backup ", is_live ? of->keyspace : of->id,
                         is_live    ? " --from live --at "
                         : has_time ? " --until "
@@ -146,16 +144,21 @@ static void warn_of_removed(struct cli *cli, const struct backup_home_peers *sel
     }
 }
 
-enum status backup_home_peers_open(struct cli *cli, const struct session *session,
-                                   const struct backup_restore *spec,
-                                   struct backup_home_peers **out, struct err *err) {
-    struct backup_home_peers *self = *out = mem_alloc(sizeof(*self));
-    struct backup_homes homes;
-    char name[BACKUP_NAME_SIZE];
+struct backup_home_peers *backup_home_peers_create(const struct backup_restore *spec) {
+    struct backup_home_peers *self = mem_alloc(sizeof(*self));
     self->spec = *spec;
     self->spec.rows = &self->join.source;
     self->spec.concurrent = &self->join.concurrent;
     backup_home_join_init(&self->join, spec->of, spec->rows);
+    return self;
+}
+
+enum status backup_home_peers_open(struct cli *cli, const struct session *session,
+                                   const struct backup_restore *spec,
+                                   struct backup_home_peers **out, struct err *err) {
+    struct backup_home_peers *self = *out = backup_home_peers_create(spec);
+    struct backup_homes homes;
+    char name[BACKUP_NAME_SIZE];
     if (!shard_is_home(spec->of->keyspace_id)) { return STATUS_OK; }
     backup_home_saved(spec, &homes);
     enum status st =
@@ -310,21 +313,6 @@ static enum status finish_peer(struct backup_home_peers *self, const struct back
     return st;
 }
 
-static void warn_of_concurrent(struct cli *cli, const struct backup_key_list *values) {
-    if (values->count == 0) { return; }
-    struct buf keys;
-    buf_init(&keys, TEXT_BUF_MAX);
-    for (size_t i = 0; i < json_array_size(values->items) && i < BACKUP_KEYS_PRINTED; i++) {
-        text_addf(&keys, " %.60s", backup_json_text(json_array_get(values->items, i), "key"));
-    }
-    cli_warn_always(cli,
-                    "warning: of concurrent values, only the newest is restored; %" PRIu64
-                    " left out:%s%s; --format json lists up to 100",
-                    values->count, text_string(&keys),
-                    values->count > BACKUP_KEYS_PRINTED ? " ..." : "");
-    buf_deinit(&keys);
-}
-
 enum status backup_home_peers_finish(struct backup_home_peers *self,
                                      const struct backup_home_records *to, json_t *report,
                                      struct err *err) {
@@ -335,8 +323,5 @@ enum status backup_home_peers_finish(struct backup_home_peers *self,
         (void)json_array_append_new(report, item);
         st = finish_peer(self, to, &self->items[i], item, err);
     }
-    warn_of_concurrent(to->cli, &self->join.concurrent);
     return st;
 }
-
-// --- The report

@@ -235,6 +235,9 @@ static enum status fill(struct restoring *self) {
     }
     self->load.resumes = self->resumes;
     if (st == STATUS_OK) { st = backup_home_load(&self->load, &self->err); }
+    if (st == STATUS_OK) {
+        st = backup_home_join_check(&self->source->join, self->cli, self->spec->lossy, &self->err);
+    }
     if (st == STATUS_OK) { st = add_definition(self); }
     if (st == STATUS_OK) { st = add_records(self); }
     return st == STATUS_OK ? give_name(self) : st;

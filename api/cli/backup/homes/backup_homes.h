@@ -36,6 +36,10 @@ void backup_home_join_init(struct backup_home_join *self, const struct backup_ma
 // Adds another home before any row is read. Returns false if it or the first cannot be merged.
 bool backup_home_join_add(struct backup_home_join *self, const struct backup_manifest *of,
                           struct backup_source *rows);
+// After a whole pass, warns of the concurrent values that it has left out. Unless `lossy` is set,
+// they are FAILED_PRECONDITION instead.
+NODISCARD enum status backup_home_join_check(const struct backup_home_join *self, struct cli *cli,
+                                             bool lossy, struct err *err);
 // Returns a timestamp up to which the result has all commits of a home, or 0.
 uint64_t backup_home_join_position(const struct backup_home_join *self, uint32_t home);
 
@@ -102,7 +106,9 @@ struct backup_home_peers {
 
 // Lists the homes that the source had, as far as that is known.
 void backup_home_saved(const struct backup_restore *spec, struct backup_homes *out);
-// Opens the other homes of the spec's source. An ordinary keyspace has none.
+// Opens the spec's source alone.
+struct backup_home_peers *backup_home_peers_create(const struct backup_restore *spec);
+// Opens the other homes of the spec's source too. An ordinary keyspace has none.
 NODISCARD enum status backup_home_peers_open(struct cli *cli, const struct session *session,
                                              const struct backup_restore *spec,
                                              struct backup_home_peers **out, struct err *err);

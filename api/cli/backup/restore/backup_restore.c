@@ -82,7 +82,7 @@ struct restoring {
     bool foreign;                     // the source is another keyspace than the target
     bool in_place;
     struct backup_mode mode;
-    struct backup_home_peers *peers;  // NULL unless homes are merged or created
+    struct backup_home_peers *peers;  // NULL unless homes are read or created
     struct backup_restore narrowed;   // the spec, once it has sources for its range
     struct backup_report report;
     char name[BACKUP_NAME_SIZE];
@@ -599,6 +599,9 @@ static enum status fill(struct restoring *self) {
     if (st == STATUS_OK) { st = write_rest(self, pipeline); }
     if (st == STATUS_OK) { st = read_back(self); }
     if (st == STATUS_OK) { st = backup_prefix_check_staged(range, &self->session, &self->err); }
+    if (st == STATUS_OK && self->peers != NULL) {
+        st = backup_home_join_check(&self->peers->join, self->cli, self->spec->lossy, &self->err);
+    }
     if (st == STATUS_OK) { st = add_contents(self); }
     if (st == STATUS_OK && has_prefix(self) && !self->in_place) { st = end_progress(self); }
     if (st == STATUS_OK) { st = give_settings_and_name(self); }
@@ -612,8 +615,10 @@ static enum cli_exit restore(struct restoring *self) {
     if (st == STATUS_OK && (regions.count > 0 || self->spec->all_homes)) {
         st =
             backup_home_peers_open(self->cli, &self->session, self->spec, &self->peers, &self->err);
-        self->spec = &self->peers->spec;
+    } else if (st == STATUS_OK && shard_is_home(self->spec->of->keyspace_id)) {
+        self->peers = backup_home_peers_create(self->spec);
     }
+    if (self->peers != NULL) { self->spec = &self->peers->spec; }
     if (st == STATUS_OK && regions.count > 0) {
         return backup_home_restore(self->cli, self->peers, &self->session, &regions);
     }

@@ -113,7 +113,9 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
         st == STATUS_OK
             ? backup_restore(cli, &spec)
             : cli_fail_err(cli, &err, st == STATUS_SNAPSHOT_TOO_OLD ? "restore a backup" : NULL);
-    home_warn_of_omitted(cli, moment.keyspace, backup_live_rows_with_others(spec.rows));
+    if (exit == CLI_OK) {
+        home_warn_of_omitted(cli, moment.keyspace, backup_live_rows_with_others(spec.rows));
+    }
     spec.rows->close(spec.rows);
     outcomes->close(outcomes);
     records->close(records);

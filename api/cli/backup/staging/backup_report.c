@@ -53,6 +53,10 @@ enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore
         if (!args_has(args, option->name) || is_time) { continue; }
         add_option(&hint, args, option);
     }
+    if (err->status == STATUS_FAILED_PRECONDITION && !spec->lossy && spec->concurrent != NULL &&
+        spec->concurrent->count > 0) {
+        text_add_string(&hint, " --lossy");
+    }
     if (cli->tuples) { text_add_string(&hint, " --tuples"); }
     text_addf(&hint, "%s; lightcone backup restore --into %s --abort",
               spec->resume ? "" : " --resume", spec->into);

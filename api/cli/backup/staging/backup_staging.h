@@ -48,6 +48,7 @@ struct backup_restore {
     bool swap;  // replaces by renaming instead of in place
     bool keep_effects;
     bool allow_empty;
+    bool lossy;     // of concurrent values, the newest is enough
     bool all;       // it is part of --all
     bool replays;   // the log after the backup
     bool latest;    // to the end of that log
