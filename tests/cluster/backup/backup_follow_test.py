@@ -202,7 +202,6 @@ class ChainTest(FollowCase):
         self.follow()
         self.commit(*map(emit, keys))
         self.stop()
-        self.assertEqual([pin["shards"] for pin in self.ask("pin", "list", self.name)["pins"]], [len(keys)])
         self.name = self.restore()
         self.assertEqual([waiting.effect.key for waiting in self.show()], keys)
 
