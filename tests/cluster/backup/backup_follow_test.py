@@ -202,6 +202,7 @@ class ChainTest(FollowCase):
         self.follow()
         self.commit(*map(emit, keys))
         self.stop()
+        self.assertEqual([pin["shards"] for pin in self.ask("pin", "list", self.name)["pins"]], [1])
         self.name = self.restore()
         self.assertEqual([waiting.effect.key for waiting in self.show()], keys)
 
