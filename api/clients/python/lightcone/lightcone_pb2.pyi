@@ -1047,26 +1047,34 @@ class Increment(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., amount: _Optional[int] = ..., min: _Optional[_Union[MergeBound, _Mapping]] = ..., max: _Optional[_Union[MergeBound, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., returns_value: bool = ...) -> None: ...
 
 class Job(_message.Message):
-    __slots__ = ["by", "created", "id", "lag_ms", "name", "paused", "runner", "spec", "status"]
+    __slots__ = ["by", "created", "id", "keyspace_id", "lacks_keyspace", "lag_ms", "name", "needs_region", "paused", "regions", "runner", "spec", "status"]
     BY_FIELD_NUMBER: _ClassVar[int]
     CREATED_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    LACKS_KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     LAG_MS_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    NEEDS_REGION_FIELD_NUMBER: _ClassVar[int]
     PAUSED_FIELD_NUMBER: _ClassVar[int]
+    REGIONS_FIELD_NUMBER: _ClassVar[int]
     RUNNER_FIELD_NUMBER: _ClassVar[int]
     SPEC_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     by: str
     created: int
     id: int
+    keyspace_id: int
+    lacks_keyspace: bool
     lag_ms: int
     name: str
+    needs_region: bool
     paused: bool
+    regions: str
     runner: str
     spec: JobSpec
     status: JobStatus
-    def __init__(self, name: _Optional[str] = ..., id: _Optional[int] = ..., paused: bool = ..., created: _Optional[int] = ..., by: _Optional[str] = ..., spec: _Optional[_Union[JobSpec, _Mapping]] = ..., status: _Optional[_Union[JobStatus, _Mapping]] = ..., runner: _Optional[str] = ..., lag_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., id: _Optional[int] = ..., paused: bool = ..., created: _Optional[int] = ..., by: _Optional[str] = ..., spec: _Optional[_Union[JobSpec, _Mapping]] = ..., status: _Optional[_Union[JobStatus, _Mapping]] = ..., runner: _Optional[str] = ..., lag_ms: _Optional[int] = ..., keyspace_id: _Optional[int] = ..., lacks_keyspace: bool = ..., regions: _Optional[str] = ..., needs_region: bool = ...) -> None: ...
 
 class JobChangeRequest(_message.Message):
     __slots__ = ["action", "by", "id", "name", "paused", "spec"]
@@ -1103,8 +1111,9 @@ class JobListResponse(_message.Message):
     def __init__(self, jobs: _Optional[_Iterable[_Union[Job, _Mapping]]] = ...) -> None: ...
 
 class JobSpec(_message.Message):
-    __slots__ = ["accept_gap", "ca_file", "concurrency", "destination", "end", "header_file", "interval_ms", "kafka_config", "keep_ms", "key_file", "keyspace", "kind", "old_values", "rate", "s3_config", "scan", "secret_file", "signing_key", "since", "skip", "start", "timeout_ms", "topic", "trust_rejections", "tuples"]
+    __slots__ = ["accept_gap", "any_region", "ca_file", "concurrency", "destination", "end", "header_file", "interval_ms", "kafka_config", "keep_ms", "key_file", "keyspace", "kind", "old_values", "rate", "s3_config", "scan", "secret_file", "shares_position", "signing_key", "since", "skip", "start", "timeout_ms", "topic", "trust_rejections", "tuples"]
     ACCEPT_GAP_FIELD_NUMBER: _ClassVar[int]
+    ANY_REGION_FIELD_NUMBER: _ClassVar[int]
     CA_FILE_FIELD_NUMBER: _ClassVar[int]
     CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
     DESTINATION_FIELD_NUMBER: _ClassVar[int]
@@ -1121,6 +1130,7 @@ class JobSpec(_message.Message):
     S3_CONFIG_FIELD_NUMBER: _ClassVar[int]
     SCAN_FIELD_NUMBER: _ClassVar[int]
     SECRET_FILE_FIELD_NUMBER: _ClassVar[int]
+    SHARES_POSITION_FIELD_NUMBER: _ClassVar[int]
     SIGNING_KEY_FIELD_NUMBER: _ClassVar[int]
     SINCE_FIELD_NUMBER: _ClassVar[int]
     SKIP_FIELD_NUMBER: _ClassVar[int]
@@ -1130,6 +1140,7 @@ class JobSpec(_message.Message):
     TRUST_REJECTIONS_FIELD_NUMBER: _ClassVar[int]
     TUPLES_FIELD_NUMBER: _ClassVar[int]
     accept_gap: bool
+    any_region: bool
     ca_file: str
     concurrency: int
     destination: str
@@ -1146,6 +1157,7 @@ class JobSpec(_message.Message):
     s3_config: str
     scan: bool
     secret_file: str
+    shares_position: bool
     signing_key: str
     since: str
     skip: str
@@ -1154,7 +1166,7 @@ class JobSpec(_message.Message):
     topic: str
     trust_rejections: bool
     tuples: bool
-    def __init__(self, kind: _Optional[_Union[JobKind, str]] = ..., keyspace: _Optional[str] = ..., destination: _Optional[str] = ..., interval_ms: _Optional[int] = ..., keep_ms: _Optional[int] = ..., rate: _Optional[int] = ..., accept_gap: bool = ..., topic: _Optional[str] = ..., concurrency: _Optional[int] = ..., trust_rejections: bool = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., scan: bool = ..., old_values: bool = ..., tuples: bool = ..., timeout_ms: _Optional[int] = ..., skip: _Optional[str] = ..., key_file: _Optional[str] = ..., s3_config: _Optional[str] = ..., signing_key: _Optional[str] = ..., secret_file: _Optional[str] = ..., ca_file: _Optional[str] = ..., kafka_config: _Optional[str] = ..., since: _Optional[str] = ..., header_file: _Optional[str] = ...) -> None: ...
+    def __init__(self, kind: _Optional[_Union[JobKind, str]] = ..., keyspace: _Optional[str] = ..., destination: _Optional[str] = ..., interval_ms: _Optional[int] = ..., keep_ms: _Optional[int] = ..., rate: _Optional[int] = ..., accept_gap: bool = ..., topic: _Optional[str] = ..., concurrency: _Optional[int] = ..., trust_rejections: bool = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., scan: bool = ..., old_values: bool = ..., tuples: bool = ..., timeout_ms: _Optional[int] = ..., skip: _Optional[str] = ..., shares_position: bool = ..., any_region: bool = ..., key_file: _Optional[str] = ..., s3_config: _Optional[str] = ..., signing_key: _Optional[str] = ..., secret_file: _Optional[str] = ..., ca_file: _Optional[str] = ..., kafka_config: _Optional[str] = ..., since: _Optional[str] = ..., header_file: _Optional[str] = ...) -> None: ...
 
 class JobStatus(_message.Message):
     __slots__ = ["failing_since", "position", "problem"]
