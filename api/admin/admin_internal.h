@@ -184,6 +184,10 @@ const struct catalog_keyspace *admin__deleted_last(const struct catalog *catalog
 // Returns NULL for a keyspace that is not deleted.
 Lightcone__V1__Deletion *admin__deletion(struct admin_call *call,
                                          const struct catalog_keyspace *keyspace);
+// admin_jobs.c
+// FAILED_PRECONDITION if a job still knows the keyspace only by its name.
+NODISCARD enum status admin__jobs_check_rename(const struct catalog *catalog, uint32_t keyspace,
+                                               struct err *err);
 // admin_recover.c
 // Copies a request's lost nodes. False: the call has failed.
 bool admin__take_gone(struct admin_call *call, const uint32_t *nodes, size_t count,

@@ -4,15 +4,25 @@
 #include "api/node/node_monitor.h"
 #include "api/proto/job.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/shard/shard_home.h"
 
+static struct node_job_source source_of(struct admin_call *call, const struct catalog_job *job) {
+    return node_job_source(node_core_catalog(admin__core(call)), job);
+}
+
+// The spec has the current name of the job's keyspace.
 static Lightcone__V1__JobSpec *spec_of(struct admin_call *call, const struct catalog_job *job) {
     Lightcone__V1__JobSpec *spec =
         lightcone__v1__job_spec__unpack(rpc_call_allocator(call->call), job->spec_size, job->spec);
-    return spec != NULL ? spec : ADMIN_NEW(call, job_spec);
+    if (spec == NULL) { return ADMIN_NEW(call, job_spec); }
+    const struct node_job_source source = source_of(call, job);
+    spec->keyspace = admin__text(call, source.name);
+    return spec;
 }
 
 static Lightcone__V1__Job *job_of(struct admin_call *call, const struct catalog_job *job) {
     const struct node_job seen = node_jobs_find(call->admin->node, job);
+    const struct node_job_source source = source_of(call, job);
     Lightcone__V1__Job *out = ADMIN_NEW(call, job);
     out->name = admin__text(call, job->name);
     out->id = job->id;
@@ -20,10 +30,12 @@ static Lightcone__V1__Job *job_of(struct admin_call *call, const struct catalog_
     out->created = job->created.v;
     out->by = admin__text(call, job->by);
     out->spec = spec_of(call, job);
+    out->keyspace_id = source.keyspace;
+    out->lacks_keyspace = source.problem[0] != '\0';
     if (!seen.is_known) { return out; }
     out->status = ADMIN_NEW(call, job_status);
     out->status->position = seen.position.v;
-    out->status->problem = admin__text(call, seen.problem);
+    out->status->problem = admin__text(call, out->lacks_keyspace ? source.problem : seen.problem);
     out->status->failing_since = seen.failing_since.v;
     out->runner = admin__text(call, seen.runner);
     out->lag_ms = seen.lag_us / 1000;
@@ -38,6 +50,22 @@ void admin__job_list(struct admin_call *call) {
         response.jobs[response.n_jobs++] = job_of(call, catalog_job_at(catalog, i));
     }
     admin__reply(call, &response.base);
+}
+
+enum status admin__jobs_check_rename(const struct catalog *catalog, uint32_t keyspace,
+                                     struct err *err) {
+    for (uint32_t i = 0; i < catalog_job_count(catalog); i++) {
+        const struct catalog_job *job = catalog_job_at(catalog, i);
+        const struct catalog_keyspace *source = catalog_job_keyspace(catalog, job);
+        if (job->keyspace == 0 && source != NULL &&
+            shard_keyspace_serial(source->id) == shard_keyspace_serial(keyspace)) {
+            return err_set(err, STATUS_FAILED_PRECONDITION,
+                           "job %s would lose its keyspace, because following a rename requires "
+                           "cluster version %d: run `lightcone cluster upgrade`",
+                           job->name, CLUSTER_VERSION_JOB_OPTIONS);
+        }
+    }
+    return STATUS_OK;
 }
 
 // --- JobChange

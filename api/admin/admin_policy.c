@@ -186,6 +186,10 @@ void admin__keyspace_alter(struct admin_call *call) {
     if (st == STATUS_OK) {
         st = catalog_alter_keyspace_check(node_core_catalog(admin__core(call)), &command, &err);
     }
+    if (st == STATUS_OK && (command.sets & CATALOG_ALTER_NAME) != 0 &&
+        !slice_equal(slice_from_string(command.name), catalog_base_name(keyspace))) {
+        st = admin__jobs_check_rename(node_core_catalog(admin__core(call)), keyspace->id, &err);
+    }
     if (admin__failed(call, st, &err)) { return; }
     if (!shard_is_home(keyspace->id)) { call->previous_goal = keyspace->policy.survive; }
     call->keeps_goal = (command.sets & (CATALOG_POLICY_SURVIVE | CATALOG_POLICY_ALLOWED |

@@ -486,14 +486,16 @@ static void check_jobs(struct node_verdict *self, const struct node *node) {
     for (uint32_t i = 0; i < catalog_job_count(self->catalog); i++) {
         const struct catalog_job *job = catalog_job_at(self->catalog, i);
         const struct node_job it = node_jobs_find(node, job);
+        const struct node_job_source source = node_job_source(self->catalog, job);
+        const char *problem = source.problem[0] != '\0' ? source.problem : it.problem;
         const bool is_stalled = it.lag_us > JOB_LAG_US_MAX;
         const char *state = is_stalled ? "is more than 5 minutes behind" : NULL;
         if (it.is_known && it.runner[0] == '\0') { state = "has no runner; start `job run`"; }
-        if (it.problem[0] != '\0') { state = "is failing: "; }
+        if (problem[0] != '\0') { state = "is failing: "; }
         if (job->paused) { state = "is paused"; }
         if (state == NULL) { continue; }
         report(self, NODE_CHECK_JOBS, is_stalled ? NODE_WARNING : NODE_NOTICE, "job %s %s%s",
-               job->name, state, job->paused ? "" : it.problem);
+               job->name, state, job->paused ? "" : problem);
     }
 }
 

@@ -133,8 +133,10 @@ static enum status catalog_apply_raise(struct catalog *self,
                            node->id.v, command->cluster_version);
         }
     }
+    const bool has_bound_jobs = self->cluster_version >= CLUSTER_VERSION_JOB_OPTIONS;
     self->version++;
     self->cluster_version = command->cluster_version;
+    if (!has_bound_jobs) { catalog__bind_jobs(self); }
     for (uint32_t i = 0; i < self->node_count && !MUTANT(SLOT_NOT_UPGRADED); i++) {
         catalog__assign_slot(self, &self->nodes[i]);
     }

@@ -203,6 +203,10 @@ void catalog__jobs_encode(struct codec_writer *w, const struct catalog__jobs *se
 void catalog__jobs_decode(struct codec_reader *r, struct catalog__jobs *out);
 // Moves the jobs into the catalog.
 void catalog__take_jobs(struct catalog *self, struct catalog__jobs *jobs);
+// These are part of the present version. The first binds the jobs of an earlier cluster version.
+// The second gives the jobs of a replaced keyspace to the one that now has its name.
+void catalog__bind_jobs(struct catalog *self);
+void catalog__move_jobs(struct catalog *self, uint32_t replaced);
 void catalog__job_change_decode(struct codec_reader *r, struct catalog_job_change *out);
 NODISCARD enum status catalog__apply_job(struct catalog *self,
                                          const struct catalog_job_change *command, struct err *err);

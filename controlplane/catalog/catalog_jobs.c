@@ -6,6 +6,9 @@
 
 #include <string.h>
 
+enum { IS_PAUSED = 0x01, IS_BOUND = 0x80 };
+enum { SPEC_TAG_KIND = 0x08, SPEC_TAG_KEYSPACE = 0x12 };  // as protobuf encodes them
+
 uint32_t catalog_job_count(const struct catalog *self) {
     return self->jobs.count;
 }
@@ -22,12 +25,66 @@ const struct catalog_job *catalog_job(const struct catalog *self, const char *na
     return NULL;
 }
 
+// --- A job's keyspace
+
+// Nodes pack a spec in the order of its fields, so it begins with the kind and the keyspace.
+struct slice catalog_job_keyspace_name(const struct catalog_job *job) {
+    struct codec_reader r;
+    codec_reader_init(&r, slice_make(job->spec, job->spec_size));
+    if (codec_get_u8(&r) != SPEC_TAG_KIND) { return SLICE_EMPTY; }
+    (void)codec_get_varint(&r);
+    if (codec_get_u8(&r) != SPEC_TAG_KEYSPACE) { return SLICE_EMPTY; }
+    return codec_get_slice(&r, sizeof(job->spec));
+}
+
+static bool binds_jobs(const struct catalog *self) {
+    return self->cluster_version >= CLUSTER_VERSION_JOB_OPTIONS;
+}
+
+const struct catalog_keyspace *catalog_job_keyspace(const struct catalog *self,
+                                                    const struct catalog_job *job) {
+    return binds_jobs(self) ? catalog_keyspace_by_id(self, job->keyspace)
+                            : catalog_keyspace_by_name(self, catalog_job_keyspace_name(job));
+}
+
+static void bind_job(const struct catalog *self, struct catalog_job *job) {
+    const struct catalog_keyspace *named =
+        binds_jobs(self) ? catalog_keyspace_by_name(self, catalog_job_keyspace_name(job)) : NULL;
+    job->keyspace = named != NULL ? named->id : 0;
+}
+
+void catalog__bind_jobs(struct catalog *self) {
+    for (uint32_t i = 0; i < self->jobs.count; i++) {
+        struct catalog_job *job = &self->jobs.items[i];
+        if (job->keyspace != 0) { continue; }
+        bind_job(self, job);
+        if (job->keyspace != 0) { self->jobs.version = self->version; }
+    }
+}
+
+// The job of a home moves to the new home of the same full name, if there is one.
+void catalog__move_jobs(struct catalog *self, uint32_t replaced) {
+    for (uint32_t i = 0; i < self->jobs.count; i++) {
+        struct catalog_job *job = &self->jobs.items[i];
+        const struct catalog_keyspace *old = catalog_keyspace_by_id(self, job->keyspace);
+        if (old == NULL || shard_keyspace_serial(old->id) != shard_keyspace_serial(replaced)) {
+            continue;
+        }
+        const struct catalog_keyspace *successor =
+            catalog_keyspace_by_name(self, slice_from_string(old->name));
+        if (successor == NULL) { continue; }
+        job->keyspace = successor->id;
+        self->jobs.version = self->version;
+    }
+}
+
 // --- Encoding
 
 static void put_job(struct codec_writer *w, const struct catalog_job *job) {
     codec_put_varint(w, job->id);
     catalog__put_text(w, job->name, sizeof(job->name));
-    codec_put_u8(w, job->paused);
+    codec_put_u8(w, (uint8_t)((job->paused ? IS_PAUSED : 0) | (job->keyspace != 0 ? IS_BOUND : 0)));
+    if (job->keyspace != 0) { codec_put_u32(w, job->keyspace); }
     codec_put_u64(w, job->created.v);
     catalog__put_text(w, job->by, sizeof(job->by));
     codec_put_slice(w, slice_make(job->spec, job->spec_size));
@@ -36,7 +93,9 @@ static void put_job(struct codec_writer *w, const struct catalog_job *job) {
 static void get_job(struct codec_reader *r, struct catalog_job *out) {
     out->id = codec_get_varint(r);
     catalog__get_text(r, out->name, sizeof(out->name));
-    out->paused = codec_get_u8(r) != 0;
+    const uint8_t flags = codec_get_u8(r);
+    out->paused = (flags & IS_PAUSED) != 0;
+    out->keyspace = (flags & IS_BOUND) != 0 ? codec_get_u32(r) : 0;
     out->created.v = codec_get_u64(r);
     catalog__get_text(r, out->by, sizeof(out->by));
     const struct slice spec = codec_get_slice(r, sizeof(out->spec));
@@ -110,7 +169,8 @@ enum status catalog__apply_job(struct catalog *self, const struct catalog_job_ch
     if (command->step == CATALOG_JOB_CREATE) {
         jobs->items = mem_realloc(jobs->items, (jobs->count + 1) * sizeof(*jobs->items));
         jobs->items[jobs->count] = command->job;
-        jobs->items[jobs->count++].id = self->version;
+        jobs->items[jobs->count].id = self->version;
+        bind_job(self, &jobs->items[jobs->count++]);
         return STATUS_OK;
     }
     const size_t at = (size_t)(catalog_job(self, command->job.name) - jobs->items);
@@ -121,7 +181,11 @@ enum status catalog__apply_job(struct catalog *self, const struct catalog_job_ch
     } else if (command->step == CATALOG_JOB_REPLACE) {
         job->spec_size = command->job.spec_size;
         memcpy(job->spec, command->job.spec, job->spec_size);
+        bind_job(self, job);
     } else {
+        if (job->paused && command->step == CATALOG_JOB_RESUME && job->keyspace == 0) {
+            bind_job(self, job);
+        }
         job->paused = command->step == CATALOG_JOB_PAUSE;
     }
     return STATUS_OK;

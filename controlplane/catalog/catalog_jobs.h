@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // catalog_jobs.h - the records of the jobs that `lightcone job run` executes.
 // Invariants: there are none below CLUSTER_VERSION_JOBS. Names are unique. An id is the version
-//             that created the job, so it is never reused.
+//             that created the job, so it is never reused. From CLUSTER_VERSION_JOB_OPTIONS on, a
+//             job is bound to the keyspace that its spec names, and only a swap or REPLACE moves
+//             it.
 // Ownership:  as in catalog.h: pointers are valid until the next change.
 // See:        api/cli/job/README.md; tests/unit/controlplane/catalog/catalog_jobs_test.c
 #pragma once
@@ -16,8 +18,10 @@ struct catalog_job {
     bool paused;
     struct hlc_ts created;
     char by[CATALOG_BY_SIZE];  // who last changed it
+    uint32_t keyspace;         // that it is bound to; 0 = none. A command cannot set it
     uint32_t spec_size;
-    uint8_t spec[CATALOG_JOB_SPEC_SIZE_MAX];  // what to run; only the API layer interprets it
+    uint8_t
+        spec[CATALOG_JOB_SPEC_SIZE_MAX];  // a packed JobSpec; the catalog reads only its keyspace
 };
 
 // In the order of ids.
@@ -25,13 +29,18 @@ uint32_t catalog_job_count(const struct catalog *self);
 const struct catalog_job *catalog_job_at(const struct catalog *self, uint32_t position);
 // Returns NULL for an unknown name.
 const struct catalog_job *catalog_job(const struct catalog *self, const char *name);
+// Returns the name that the job's keyspace had when the spec was written; empty = all keyspaces.
+struct slice catalog_job_keyspace_name(const struct catalog_job *job);
+// Returns the keyspace that the job reads, which may be deleted; NULL = all, or there is none.
+const struct catalog_keyspace *catalog_job_keyspace(const struct catalog *self,
+                                                    const struct catalog_job *job);
 
 // Stored by value: append only.
 enum catalog_job_step {
     CATALOG_JOB_CREATE,
-    CATALOG_JOB_REPLACE,  // takes the spec
+    CATALOG_JOB_REPLACE,  // takes the spec, and binds the job again
     CATALOG_JOB_PAUSE,
-    CATALOG_JOB_RESUME,
+    CATALOG_JOB_RESUME,  // binds a job whose keyspace did not exist so far
     CATALOG_JOB_DELETE,
     CATALOG_JOB_STEP_COUNT
 };

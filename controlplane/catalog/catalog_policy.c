@@ -371,7 +371,7 @@ static void set_policy(struct catalog *self, const struct catalog_alter_keyspace
 enum status catalog__apply_alter_keyspace(struct catalog *self,
                                           const struct catalog_alter_keyspace *command,
                                           struct err *err) {
-    const enum status st = catalog_alter_keyspace_check(self, command, err);
+    enum status st = catalog_alter_keyspace_check(self, command, err);
     if (st != STATUS_OK) { return st; }
     self->version++;
     if ((command->sets & ~CATALOG_ALTER_ALL_HOMES) == 0 || (command->sets & POLICY_FIELDS) != 0) {
@@ -383,12 +383,16 @@ enum status catalog__apply_alter_keyspace(struct catalog *self,
         keyspace.retention_ms = command->retention_ms;
     }
     if ((command->sets & CATALOG_ALTER_TTL) != 0) { keyspace.ttl_ms = command->ttl_ms; }
+    bool swaps = false;
     if ((command->sets & CATALOG_ALTER_NAME) != 0) {
         const struct catalog_keyspace *holder = name_holder(self, command);
+        swaps = holder != NULL;
         if (holder != NULL) { catalog__options_inherit(&keyspace.options, holder); }
         free_name(self, command);
         memcpy(keyspace.name, command->name, sizeof(keyspace.name));
     }
     catalog__options_alter(&keyspace.options, command);
-    return catalog__put_shared(self, &keyspace);
+    st = catalog__put_shared(self, &keyspace);
+    if (st == STATUS_OK && swaps) { catalog__move_jobs(self, command->replaced); }
+    return st;
 }

@@ -38,6 +38,15 @@ bool runner_is_present(void) {
     return getenv(RUNNER_PIPE_VARIABLE) != NULL;
 }
 
+uint32_t runner_keyspace(void) {
+    const char *id = getenv(RUNNER_KEYSPACE_VARIABLE);
+    return id != NULL ? (uint32_t)strtoul(id, NULL, 10) : 0;
+}
+
+bool runner_allows_keyspace(uint32_t id) {
+    return runner_keyspace() == 0 || runner_keyspace() == id;
+}
+
 // One write of less than PIPE_BUF, so that the lines of threads do not mix.
 __attribute__((format(printf, 1, 2))) static void report(const char *format, ...) {
     const char *pipe = getenv(RUNNER_PIPE_VARIABLE);

@@ -10,10 +10,15 @@
 // The runner passes a pipe for the reports, and a timer that fires when its lock is lost.
 #define RUNNER_PIPE_VARIABLE "LIGHTCONE_JOB_FD"
 #define RUNNER_LOCK_VARIABLE "LIGHTCONE_JOB_LOCK_FD"
+// It also passes the ID of the job's keyspace, because the name may pass to another at any time.
+#define RUNNER_KEYSPACE_VARIABLE "LIGHTCONE_JOB_KEYSPACE"
 
 // Monitors the calling thread, and ends the process once the lock is lost or the runner is dead.
 void runner_attach(void);
 bool runner_is_present(void);
+// Returns the only keyspace that the command may read; 0 = any.
+uint32_t runner_keyspace(void);
+bool runner_allows_keyspace(uint32_t id);
 
 // All work up to this timestamp is durable at the destination.
 void runner_report_position(uint64_t timestamp);

@@ -71,10 +71,20 @@ static void reap(struct runner *self, struct slot *slot) {
     self->held_count--;
 }
 
+static bool may_run(const Lightcone__V1__Job *job) {
+    return job != NULL && !job->paused && !job->lacks_keyspace;
+}
+
+// Nodes of release 0.5 do not report the keyspace's ID.
+static bool has_changed(const Lightcone__V1__Job *job, const Lightcone__V1__Job *started) {
+    return !slice_equal(call_pack(&job->spec->base), call_pack(&started->spec->base)) ||
+           (job->keyspace_id != 0 && job->keyspace_id != started->keyspace_id);
+}
+
 static void claim(struct runner *self, struct slot *slot, const Lightcone__V1__Job *job) {
     const uint64_t now_ns = progress_now_ns();
     const uint64_t delay_ns = min_u64(self->held_count, STEPS_MAX) * STEP_MS * MS_NS;
-    const bool is_free = !job->paused && job->runner[0] == '\0';
+    const bool is_free = may_run(job) && job->runner[0] == '\0';
     struct err err;
     if (!is_free || slot->free_ns == 0) { slot->free_ns = is_free ? now_ns : 0; }
     if (!is_free || now_ns < max_u64(slot->free_ns + delay_ns, slot->retry_ns)) { return; }
@@ -92,14 +102,11 @@ static void claim(struct runner *self, struct slot *slot, const Lightcone__V1__J
 static void tend(struct runner *self, struct slot *slot, const Lightcone__V1__Job *job,
                  bool is_known) {
     struct job_worker *worker = &slot->worker;
-    const bool is_wanted = job != NULL && !job->paused;
+    const bool is_wanted = may_run(job);
     if (slot->is_running && worker->done) {
         reap(self, slot);
     } else if (slot->is_running && is_known) {
-        if (!is_wanted ||
-            !slice_equal(call_pack(&job->spec->base), call_pack(&worker->job->spec->base))) {
-            worker->stopping = true;
-        }
+        if (!is_wanted || has_changed(job, worker->job)) { worker->stopping = true; }
     } else if (!slot->is_running && worker->claim.lock != NULL) {
         if (is_wanted) {
             start(self, slot, job);

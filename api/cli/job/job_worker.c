@@ -127,16 +127,6 @@ static enum status start(struct child *self, struct err *err) {
         return err_set(err, STATUS_PERMISSION_DENIED, "this runner writes only below %s",
                        args_text(args, "write-dir"));
     }
-    const char *name = worker->job->spec->keyspace;
-    uint32_t keyspace = 0;
-    if (name[0] != '\0' &&
-        lc_keyspace(worker->claim.session.client, name, &keyspace, err) == STATUS_NOT_FOUND) {
-        return err_set(err, STATUS_NOT_FOUND,
-                       "there is no keyspace %s: if it was renamed, run `job create --replace` "
-                       "with its new name",
-                       name);
-    }
-    *err = (struct err){0};
     if (pipe2(self->output.fds, O_CLOEXEC) != 0 || pipe2(self->reports.fds, O_CLOEXEC) != 0 ||
         fcntl(self->output.fds[0], F_SETFL, O_NONBLOCK) != 0 ||
         fcntl(self->reports.fds[0], F_SETFL, O_NONBLOCK) != 0) {
@@ -148,6 +138,7 @@ static enum status start(struct child *self, struct err *err) {
         .variables =
             (const char *const[]){
                 arena_format("LIGHTCONE_FENCE=%" PRIu64, lc_lock_token(worker->claim.lock)),
+                arena_format(RUNNER_KEYSPACE_VARIABLE "=%" PRIu32, worker->job->keyspace_id),
                 arena_format(RUNNER_PIPE_VARIABLE "=%d", self->reports.fds[1]),
                 arena_format(RUNNER_LOCK_VARIABLE "=%d", lost), NULL},
         .timeout_ms = worker->cli->timeout_ms,

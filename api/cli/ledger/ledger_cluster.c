@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/formats/rows.h"
 #include "api/cli/ledger/ledger.h"
 #include "api/cli/ledger/ledger_internal.h"
@@ -30,7 +31,8 @@ enum status ledger_cluster_ask(const struct session *session, const char *name,
     }
     (void)hex_format(map->cluster_id.data, map->cluster_id.len, out->source.cluster_id);
     for (size_t i = 0; i < map->n_keyspaces; i++) {
-        if (strcmp(map->keyspaces[i]->name, name) == 0) {
+        if (strcmp(map->keyspaces[i]->name, name) == 0 &&
+            runner_allows_keyspace(map->keyspaces[i]->id)) {
             out->source.keyspace_id = map->keyspaces[i]->id;
         }
     }

@@ -3,6 +3,7 @@
 #include "api/cli/session/session.h"
 
 #include "api/cli/base/key.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/base/suggest.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/call.h"
@@ -136,6 +137,17 @@ static enum cli_exit keyspace_failed(struct cli *cli, const struct session *sess
     return cli_fail_err(cli, err, "lightcone keyspace list; lightcone keyspace create NAME");
 }
 
+static enum status resolve(struct session *session, const struct session_options *options,
+                           struct err *err) {
+    const enum status st = home_resolve(session, options->keyspace, err);
+    if (st != STATUS_OK) { return st; }
+    if (runner_allows_keyspace(session->keyspace)) {
+        return home_check_name(session->cli, session, options, err);
+    }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "the name %s has passed from the job's keyspace to another", options->keyspace);
+}
+
 enum cli_exit session_open(struct cli *cli, const struct session_options *options,
                            struct session *out) {
     enum cli_exit exit = take_addresses(cli);
@@ -162,9 +174,7 @@ enum cli_exit session_open(struct cli *cli, const struct session_options *option
         cli_warn(cli, "no response from %s%s, retrying: %s", addresses->items[0],
                  addresses->count > 1 ? " and others" : "", err.message);
     }
-    if (options->keyspace != NULL &&
-        (home_resolve(&session, options->keyspace, &err) != STATUS_OK ||
-         home_check_name(cli, &session, options, &err) != STATUS_OK)) {
+    if (options->keyspace != NULL && resolve(&session, options, &err) != STATUS_OK) {
         exit = keyspace_failed(cli, &session, options->keyspace, &err);
         session_close(&session);
         return exit;

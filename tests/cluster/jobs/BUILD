@@ -5,9 +5,11 @@ cluster_suite(
     data = ["runner_case.py"],
     slow = {
         "job_commands_test": [
-            "CommandsTest.test_a_feed_follows_a_rename_only_when_told",
+            "CommandsTest.test_a_job_moves_on_a_swap_but_not_after_a_deletion",
             "CommandsTest.test_a_ledger_without_its_pin_never_forks",
+            "CommandsTest.test_commands_keep_their_keyspace_while_the_runner_is_behind",
             "CommandsTest.test_deleting_a_job_keeps_the_pin_that_another_shares",
+            "CommandsTest.test_jobs_get_their_keyspace_at_the_upgrade",
         ],
         "job_runners_test": [
             "RunnersTest.test_a_backup_with_one_hung_keyspace_is_restarted",

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """`lightcone job`, and what the cluster says about jobs."""
 import os
+import pathlib
 import shutil
+import signal
 import subprocess
+import time
 
 import grpc
-from cluster import LIGHTCONE, Cluster, wait
+from cluster import LIGHTCONE, wait
 from runner_case import JobCase, children, is_alive
 from scrape import series
 from stubs import pb
@@ -100,8 +103,7 @@ class CommandsTest(JobCase):
         self.assertEqual(len(children(runner.pid, "--full", "--", "feed send .*--timeout=25000ms")), 1)
 
     def test_newer_options_wait_for_the_cluster_version(self):
-        self.node = self.enterContext(Cluster(1, extra="dev_max_cluster_version: 13")).found().nodes[0]
-        self.cli("keyspace create shop")
+        self.start_at_version_13()
         create = f"job create feed feed --keyspace shop --to {self.receiver.url} --secret-file hook.secret"
         for option in "--tuples", "--timeout=20s", "--header-file=headers", "--skip=0123456789abcdef":
             self.assertIn(f"{option.split('=')[0]} requires cluster version 14", self.cli(f"{create} {option}", 1))
@@ -148,21 +150,88 @@ class CommandsTest(JobCase):
         self.cli(f"{create} --since published")
         self.catch_up("ledger")
 
-    def test_a_feed_follows_a_rename_only_when_told(self):
+    def create_each_kind(self):
         self.create_feed()
-        self.runner()
-        self.catch_up("feed")
-        self.cli("job pause feed")
-        self.cli("kv put shop missed 1")
-        self.cli("keyspace alter shop --name store")
-        self.cli("job resume feed")
-        wait(lambda: "job create --replace" in (self.jobs()["feed"]["problem"] or ""), 60)
+        self.cli(f"job create outbox mail --keyspace shop --topic mail --to {self.receiver.url}/mail --secret-file hook.secret")
+        self.cli(f"job create backup backup --keyspace shop --to {self.folder}/saved --interval 1s")
+        self.cli(f"job create ledger ledger --keyspace shop --to {self.folder}/ledger --signing-key shop.key --interval 1s --accept-gap")
+
+    def write(self, keyspace, text):
+        self.cli(f"txn run {keyspace} -", stdin=f"put {text} 1\nemit mail key {text}\n")
+
+    def create_stranger(self):
         self.cli("keyspace create shop")
-        self.cli("kv put shop stranger 1")
-        wait(lambda: "has no position" in (self.jobs()["feed"]["problem"] or ""), 60)
-        self.cli(f"job create feed feed --replace --keyspace store --to {self.receiver.url}/feed --secret-file hook.secret")
-        wait(lambda: "missed" in self.keys(), 60)
-        self.assertNotIn("stranger", self.keys())
+        self.cli("outbox topics create shop mail")
+        self.write("shop", "stranger")
+
+    def assert_only_ours(self):
+        self.write("store", "ours")
+        self.catch_up(*self.jobs(), keyspace="store")
+        wait(lambda: self.receiver.bodies("/mail"), 60, "the message")
+        self.assertEqual((self.keys() - {"marker"}, set(self.receiver.bodies("/mail"))), ({"ours"}, {b"ours"}))
+        self.assertEqual(self.json(f"ledger verify {self.folder}/ledger --public-key {self.folder}/shop.pub --live store")["gaps"], [])
+        (backup,) = self.json(f"backup list {self.folder}/saved")["backups"]
+        self.cli(f"backup restore {self.folder}/saved --backup {backup['id']} --until latest --into copy")
+        self.assertEqual(self.cli("kv export copy"), self.cli("kv export store"))
+
+    def test_jobs_follow_a_rename(self):
+        self.create_each_kind()
+        self.cli("keyspace alter shop --name store")
+        self.create_stranger()
+        self.assertEqual({it["keyspace"] for it in self.jobs().values()}, {"store"})
+        self.runner()
+        self.assert_only_ours()
+
+    def test_commands_keep_their_keyspace_while_the_runner_is_behind(self):
+        self.create_each_kind()
+        runner = self.runner()
+        self.catch_up(*self.jobs())
+        commands = [(pathlib.Path(f"/proc/{it}/cmdline").read_text().split("\0")[1:-1], pathlib.Path(f"/proc/{it}/environ").read_text().split("\0"))
+                    for it in children(runner.pid)]
+        runner.send_signal(signal.SIGSTOP)
+        self.cli("keyspace alter shop --name store")
+        self.create_stranger()
+        time.sleep(3)  # a backup polls the names every second
+        runner.send_signal(signal.SIGCONT)
+        self.assertEqual(len(commands), 4)
+        for words, variables in commands:  # as if they were starting only now
+            keyspace = dict(it.split("=") for it in variables if it.startswith("LIGHTCONE_JOB_KEYSPACE="))
+            late = subprocess.run([LIGHTCONE, *words], env=keyspace, capture_output=True, text=True, timeout=60, check=False)
+            self.assertIn("has passed from the job's keyspace", late.stderr)
+        self.assert_only_ours()
+
+    def test_a_job_moves_on_a_swap_but_not_after_a_deletion(self):
+        self.cli(f"job create outbox mail --keyspace shop --topic mail --to {self.receiver.url}/mail --secret-file hook.secret")
+        self.cli(f"job create backup backup --keyspace shop --to {self.folder}/saved --interval 1s")
+        runner = self.runner()
+        self.catch_up("mail", "backup")
+        self.cli("keyspace create next")
+        self.cli("keyspace alter next --name shop --replace")
+        self.write("shop", "swapped")
+        self.catch_up("mail", "backup")
+        self.cli(f"backup restore {self.folder}/saved --keyspace shop --until latest --into copy")
+        self.assertEqual(self.cli("kv export copy"), self.cli("kv export shop"))
+        self.cli("keyspace delete shop")
+        self.create_stranger()
+        for name in "mail", "backup":
+            self.assertIn("its keyspace was deleted", self.reaches(name, "failing")["problem"])
+        self.assertTrue(any("its keyspace was deleted" in text for _, text in self.findings()))
+        wait(lambda: not children(runner.pid), 60, "the end of the commands")
+        self.assertEqual(set(self.receiver.bodies("/mail")), {b"swapped"})
+        self.cli(f"job create outbox mail --replace --keyspace shop --topic mail --to {self.receiver.url}/new --secret-file hook.secret")
+        wait(lambda: b"stranger" in self.receiver.bodies("/new"), 60, "the message")
+
+    def test_jobs_get_their_keyspace_at_the_upgrade(self):
+        self.start_at_version_13()
+        self.cli("outbox topics create shop mail")
+        self.create_each_kind()
+        self.runner()
+        self.catch_up(*self.jobs())
+        self.assertIn("cluster upgrade", self.cli("keyspace alter shop --name store", 1))
+        self.upgrade()
+        self.cli("keyspace alter shop --name store")
+        self.create_stranger()
+        self.assert_only_ours()
 
     def test_deleting_a_job_keeps_the_pin_that_another_shares(self):
         self.runner()

@@ -35,6 +35,18 @@ class JobCase(unittest.TestCase):
         self.cli(f"ledger keygen example.com/shop --out {self.folder}/shop")
         (self.folder / "hook.secret").write_text(SECRET)
 
+    def start_at_version_13(self) -> None:
+        self.cluster = self.enterContext(Cluster(1, extra="dev_max_cluster_version: 13")).found()
+        self.node = self.cluster.nodes[0]
+        self.cli("keyspace create shop")
+
+    def upgrade(self) -> None:
+        self.node.kill()
+        self.node.config.write_text(self.node.config.read_text().replace("dev_max_cluster_version: 13", ""))
+        self.node.start()
+        self.cluster.wait_until_whole(120)
+        self.cli("cluster upgrade")
+
     def cli(self, line: str, code: int = 0, stdin: str | None = None) -> str:
         """Returns the standard output, or the standard error of a command that must fail."""
         done = cli(*line.split(), address=self.node.rpc, check=False, stdin=stdin, timeout=120)
@@ -54,9 +66,9 @@ class JobCase(unittest.TestCase):
             self.fail(f"{error}\n{self.cli('job list')}")
         return self.jobs()[name]
 
-    def catch_up(self, *names: str) -> None:
+    def catch_up(self, *names: str, keyspace: str = "shop") -> None:
         """Waits until the jobs have handled every commit so far."""
-        now = int(self.json("kv put shop marker 1")["timestamp"])
+        now = int(self.json(f"kv put {keyspace} marker 1")["timestamp"])
         try:
             wait(lambda: all(int(it.get("position", 0)) >= now for name, it in self.jobs().items() if name in names), 120, "the jobs")
         except AssertionError as error:

@@ -199,8 +199,12 @@ static void report_progress(struct followers *self) {
 
 // --- The catalog
 
-static bool is_wanted(const struct followers *self, const char *name) {
+static bool has_name(const struct followers *self, const char *name) {
     return self->name == NULL || strcmp(self->name, name) == 0;
+}
+
+static bool is_wanted(const struct followers *self, uint32_t id, const char *name) {
+    return runner_keyspace() != 0 ? id == runner_keyspace() : has_name(self, name);
 }
 
 static bool is_followed(const struct followers *self, uint32_t id) {
@@ -217,10 +221,10 @@ static void note_names(struct followers *self, const json_t *keyspaces) {
         const char *name = backup_recorder_name(keyspaces, it->id);
         if (name != NULL && strcmp(name, it->name) != 0) {
             cli_warn(self->shared.cli, "keyspace %s was renamed to %s%s", it->name, name,
-                     is_wanted(self, name) ? "" : ", and is no longer followed");
+                     is_wanted(self, it->id, name) ? "" : ", and is no longer followed");
             (void)snprintf(it->name, sizeof(it->name), "%s", name);
         }
-        if (name == NULL || !is_wanted(self, name)) {
+        if (name == NULL || !is_wanted(self, it->id, name)) {
             it->retired = true;
             it->follower.follow.stopping = true;
         }
@@ -244,7 +248,7 @@ static void complete_logs(struct followers *self, const json_t *keyspaces) {
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *it = json_array_get(keyspaces, i);
         const char *name = backup_json_text(it, "name");
-        if (!json_is_true(json_object_get(it, "readable")) || !is_wanted(self, name)) { continue; }
+        if (!json_is_true(json_object_get(it, "readable")) || !has_name(self, name)) { continue; }
         const uint32_t id = (uint32_t)backup_json_number(it, "id");
         const uint64_t since = backup_json_number(it, "since");
         char key[TEXT_SIZE];
@@ -268,7 +272,7 @@ static enum status poll_catalog(struct followers *self, struct err *err) {
         const json_t *it = json_array_get(keyspaces, i);
         const uint32_t id = (uint32_t)backup_json_number(it, "id");
         const char *name = backup_json_text(it, "name");
-        if (json_object_get(it, "deleted") != NULL || !is_wanted(self, name)) { continue; }
+        if (json_object_get(it, "deleted") != NULL || !is_wanted(self, id, name)) { continue; }
         vacant = false;
         if (!is_followed(self, id)) { start(self, id, name, 0); }
     }

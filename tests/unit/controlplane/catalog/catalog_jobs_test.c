@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "controlplane/catalog/catalog_jobs.h"
 
+#include "controlplane/catalog/catalog_orders.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
 #include <setjmp.h>
@@ -11,9 +12,11 @@
 
 #include <cmocka.h>
 
+// The spec names the keyspace "k", and has the step as its kind.
 static enum status change(struct catalog *catalog, enum catalog_job_step step, const char *name,
                           uint64_t id) {
-    struct catalog_job_change command = {step, {id, .spec_size = 1, .spec = {(uint8_t)step}}};
+    struct catalog_job_change command = {
+        step, {id, .spec_size = 5, .spec = {0x08, (uint8_t)step, 0x12, 1, 'k'}}};
     struct buf bytes;
     (void)snprintf(command.job.name, sizeof(command.job.name), "%s", name);
     buf_init(&bytes, 4096);
@@ -66,7 +69,7 @@ static void test_jobs_change_by_id_and_follow_deltas(void **state) {
     catch_up(copy, catalog);
     assert_true(catalog_job(copy, "a")->paused);
     assert_int_equal(catalog_job(copy, "a")->id, id);
-    assert_int_equal(catalog_job(copy, "a")->spec[0], CATALOG_JOB_REPLACE);
+    assert_int_equal(catalog_job(copy, "a")->spec[1], CATALOG_JOB_REPLACE);
     assert_int_equal(change(catalog, CATALOG_JOB_DELETE, "a", id), STATUS_OK);
     catch_up(copy, catalog);
     assert_int_equal(catalog_job_count(copy), 1);
@@ -77,10 +80,66 @@ static void test_jobs_change_by_id_and_follow_deltas(void **state) {
     catalog_destroy(copy);
 }
 
+static uint32_t create_keyspace(struct catalog *catalog, const char *name) {
+    const struct catalog_create_keyspace command = kit_keyspace(name, 1);
+    const struct kit_answer answer = kit_create(catalog, &command);
+    assert_int_equal(answer.status, STATUS_OK);
+    return (uint32_t)answer.id;
+}
+
+static void give_name(struct catalog *catalog, uint32_t keyspace, char name, uint32_t replaced) {
+    const struct catalog_alter_keyspace command = {
+        .keyspace = keyspace, .sets = CATALOG_ALTER_NAME, .name = {name}, .replaced = replaced};
+    struct buf bytes;
+    buf_init(&bytes, 4096);
+    struct codec_writer w = codec_rewrite(&bytes);
+    catalog_alter_keyspace_encode(&w, &command);
+    assert_int_equal(kit_apply(catalog, buf_slice(&bytes)).status, STATUS_OK);
+    buf_deinit(&bytes);
+}
+
+static uint32_t binding_in(struct catalog *copy, const struct catalog *catalog, const char *job) {
+    catch_up(copy, catalog);
+    return catalog_job(copy, job)->keyspace;
+}
+
+static void test_jobs_are_bound_at_the_upgrade_and_move_only_on_a_swap(void **state) {
+    (void)state;
+    struct catalog *catalog = kit_cluster(3);
+    struct catalog *copy = catalog_create();
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_JOBS, 3).status, STATUS_OK);
+    const uint32_t first = create_keyspace(catalog, "k");
+    assert_int_equal(change(catalog, CATALOG_JOB_CREATE, "a", 0), STATUS_OK);
+    assert_int_equal(binding_in(copy, catalog, "a"), 0);
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_JOB_OPTIONS, 3).status, STATUS_OK);
+    assert_int_equal(binding_in(copy, catalog, "a"), first);
+
+    give_name(catalog, first, 'r', 0);
+    assert_int_equal(change(catalog, CATALOG_JOB_CREATE, "b", 0), STATUS_OK);
+    const uint32_t stranger = create_keyspace(catalog, "k");
+    assert_int_equal(binding_in(copy, catalog, "a"), first);
+    assert_int_equal(binding_in(copy, catalog, "b"), 0);
+    for (uint32_t i = 0; i < 2; i++) {
+        const struct catalog_job job = *catalog_job_at(catalog, i);
+        assert_int_equal(change(catalog, CATALOG_JOB_PAUSE, job.name, job.id), STATUS_OK);
+        assert_int_equal(change(catalog, CATALOG_JOB_RESUME, job.name, job.id), STATUS_OK);
+    }
+    assert_int_equal(binding_in(copy, catalog, "a"), first);
+    assert_int_equal(binding_in(copy, catalog, "b"), stranger);
+
+    const uint32_t next = create_keyspace(catalog, "n");
+    give_name(catalog, next, 'r', first);
+    assert_int_equal(binding_in(copy, catalog, "a"), next);
+    assert_int_equal(binding_in(copy, catalog, "b"), stranger);
+    catalog_destroy(catalog);
+    catalog_destroy(copy);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_jobs_are_gated_and_bounded),
         cmocka_unit_test(test_jobs_change_by_id_and_follow_deltas),
+        cmocka_unit_test(test_jobs_are_bound_at_the_upgrade_and_move_only_on_a_swap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
