@@ -7,6 +7,7 @@ COMMANDS = [
     "ledger_cluster.c",
     "ledger_follow.c",
     "ledger_internal.h",
+    "ledger_last.c",
     "ledger_live.c",
     "ledger_pin.c",
 ]

@@ -92,6 +92,7 @@ static enum status seal(struct follower *self, struct ledger_source source, stru
     self->gap.status = STATUS_OK;
     self->has_sealed = true;
     retry_succeed(&self->retry);
+    if (ledger_last_save(self->session, writer, err) != STATUS_OK) { return err->status; }
     st = ledger_pin_set(&self->record, writer, writer->sealed_until, NULL, err);
     report(self);
     return st;
@@ -252,6 +253,10 @@ static enum status check_current(struct follower *self, bool is_unpinned, struct
                      "the ledger's pin is gone, so this may be an old copy, which would fork: "
                      "pass the last checkpoint that was published with --since FILE");
     }
+    if (st == STATUS_OK && !self->is_current) {
+        st = ledger_last_check(self->session, &self->writer, err);
+    }
+    if (st == STATUS_OK) { st = ledger_last_save(self->session, &self->writer, err); }
     self->is_current |= st == STATUS_OK;
     return st;
 }

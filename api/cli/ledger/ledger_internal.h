@@ -39,6 +39,16 @@ typedef enum status (*ledger_row_fn)(void *ctx, const struct lc_row *row, struct
 NODISCARD enum status ledger_cluster_scan(const struct session *session, uint64_t at,
                                           ledger_row_fn visit, void *ctx, struct err *err);
 
+// --- The last checkpoint that a job has signed with each key, in SHARD_JOBS_KEYSPACE.
+// Invariants: it is saved after it was published, and outlasts the job and its pin.
+
+// FAILED_PRECONDITION unless the writer's ledger extends that checkpoint.
+NODISCARD enum status ledger_last_check(const struct session *session,
+                                        const struct ledger_writer *writer, struct err *err);
+// Does nothing unless the command runs as a job.
+NODISCARD enum status ledger_last_save(const struct session *session,
+                                       const struct ledger_writer *writer, struct err *err);
+
 // --- The pin that retains a ledger's unsealed changes, and remembers its checkpoint.
 // Invariants: the pin names only a durable checkpoint, so the ledger always extends it.
 

@@ -150,6 +150,26 @@ class CommandsTest(JobCase):
         self.cli(f"{create} --since published")
         self.catch_up("ledger")
 
+    def test_a_key_keeps_its_ledger_after_the_job_is_deleted(self):
+        create = f"job create ledger ledger --keyspace shop --signing-key shop.key --interval 1s --replace --to {self.folder}"
+        self.runner()
+        self.cli(f"{create}/first")
+        self.catch_up("ledger")
+        self.cli("job pause ledger")
+        shutil.copytree(self.folder / "first", self.folder / "old")
+        self.cli("job resume ledger")
+        self.catch_up("ledger")
+        self.cli("job delete ledger")
+        follow = f"ledger follow shop --once --signing-key {self.folder}/shop.key --to {self.folder}"
+        for place in "second", f"old --since {self.folder}/old/checkpoint":
+            self.assertIn("would fork", self.cli(f"{follow}/{place}", 1))
+        self.cli(f"{create}/second")
+        self.assertIn("would fork", self.reaches("ledger", "failing")["problem"])
+        self.assertFalse((self.folder / "second/checkpoint").exists())
+        shutil.copy(self.folder / "first/checkpoint", self.folder / "published")
+        self.cli(f"{create}/first --since published --accept-gap")
+        self.catch_up("ledger")
+
     def create_each_kind(self):
         self.create_feed()
         self.cli(f"job create outbox mail --keyspace shop --topic mail --to {self.receiver.url}/mail --secret-file hook.secret")
