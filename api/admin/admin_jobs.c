@@ -32,6 +32,8 @@ static Lightcone__V1__Job *job_of(struct admin_call *call, const struct catalog_
     out->spec = spec_of(call, job);
     out->keyspace_id = source.keyspace;
     out->lacks_keyspace = source.problem[0] != '\0';
+    out->regions = admin__text(call, source.regions);
+    out->needs_region = source.needs_region;
     if (!seen.is_known) { return out; }
     out->status = ADMIN_NEW(call, job_status);
     out->status->position = seen.position.v;

@@ -83,13 +83,17 @@ bool node_isolation_describe(struct node *node, char out[NODE_ISOLATION_TEXT_SIZ
 // afterwards, INT64_MAX without TLS.
 int64_t node_verdict_certificate_s(const struct node *node);
 
-// --- What a job reads ---
+// --- What a job reads, and where that data may be ---
 // Thread:     that of the catalog.
+
+enum { NODE_JOB_REGIONS_SIZE = 4 * CATALOG_REGIONS_SIZE };
 
 struct node_job_source {
     uint32_t keyspace;                     // 0 = all, unless there is a problem
     char name[2 * CATALOG_NAME_SIZE_MAX];  // as in JobSpec.keyspace
     char problem[ERR_MESSAGE_SIZE];        // why the job has no keyspace, or empty
+    char regions[NODE_JOB_REGIONS_SIZE];   // as in the message Job, like the next field
+    bool needs_region;
 };
 struct node_job_source node_job_source(const struct catalog *catalog,
                                        const struct catalog_job *job);

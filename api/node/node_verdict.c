@@ -5,6 +5,7 @@
 // wherever it is made, which lets the CLI drop duplicates.
 #include "api/node/node_internal.h"
 #include "api/node/node_monitor.h"
+#include "api/proto/job.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_host.h"
 #include "controlplane/catalog/catalog_settings.h"
@@ -490,8 +491,13 @@ static void check_jobs(struct node_verdict *self, const struct node *node) {
         const char *problem = source.problem[0] != '\0' ? source.problem : it.problem;
         const bool is_stalled = it.lag_us > JOB_LAG_US_MAX;
         const char *state = is_stalled ? "is more than 5 minutes behind" : NULL;
-        if (it.is_known && it.runner[0] == '\0') { state = "has no runner; start `job run`"; }
-        if (problem[0] != '\0') { state = "is failing: "; }
+        char advice[ERR_MESSAGE_SIZE];
+        if (problem[0] != '\0') {
+            state = "is failing: ";
+        } else if (it.is_known && it.runner[0] == '\0') {
+            state = "has no runner; ";
+            problem = proto_job_runner_advice(source.regions, advice);
+        }
         if (job->paused) { state = "is paused"; }
         if (state == NULL) { continue; }
         report(self, NODE_CHECK_JOBS, is_stalled ? NODE_WARNING : NODE_NOTICE, "job %s %s%s",

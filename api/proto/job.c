@@ -4,6 +4,7 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/utf8.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define KIND(name) (1U << LIGHTCONE__V1__JOB_KIND__JOB_KIND_##name)
@@ -42,6 +43,7 @@ const struct proto_job_field proto_job_fields[] = {
     {"skip", "skip", KIND(FEED), .version = CLUSTER_VERSION_JOB_OPTIONS},
     {"tuples", "tuples", SENDERS, .version = CLUSTER_VERSION_JOB_OPTIONS},
     {"timeout_ms", "timeout", STORES | SENDERS, .version = CLUSTER_VERSION_JOB_OPTIONS},
+    {"any_region", "any-region", STORES | SENDERS, .version = CLUSTER_VERSION_JOB_OPTIONS},
     {.name = NULL},
 };
 
@@ -211,4 +213,31 @@ bool proto_job_overlaps(const Lightcone__V1__JobSpec *a, const Lightcone__V1__Jo
     }
     return shares_place && (a->keyspace[0] == '\0' || b->keyspace[0] == '\0' ||
                             strcmp(a->keyspace, b->keyspace) == 0);
+}
+
+// --- Regions
+
+struct slice proto_job_next_region(const char **regions) {
+    const struct slice region = slice_make(*regions, strcspn(*regions, ","));
+    *regions += region.size + ((*regions)[region.size] == ',');
+    return region;
+}
+
+bool proto_job_has_region(const char *regions, struct slice region) {
+    while (*regions != '\0') {
+        if (slice_equal(proto_job_next_region(&regions), region)) { return true; }
+    }
+    return false;
+}
+
+const char *proto_job_runner_advice(const char *regions, char out[ERR_MESSAGE_SIZE]) {
+    if (regions[0] == '\0') { return "start `job run`"; }
+    if (strcmp(regions, PROTO_JOB_NO_REGION) == 0) {
+        return "no region may hold all keyspaces: back them up separately, or replace the job with "
+               "--any-region";
+    }
+    (void)snprintf(out, ERR_MESSAGE_SIZE,
+                   "its data may be only in %.160s: start `job run --region REGION` there",
+                   regions);
+    return out;
 }

@@ -49,6 +49,15 @@ NODISCARD enum status proto_job_check_replacement(const Lightcone__V1__JobSpec *
                                                   const Lightcone__V1__JobSpec *spec,
                                                   struct err *err);
 
+// --- Where a job may run. `regions` is as in the message Job.
+
+#define PROTO_JOB_NO_REGION "none"
+// Returns the first region of a list that is not empty, and moves past it.
+struct slice proto_job_next_region(const char **regions);
+bool proto_job_has_region(const char *regions, struct slice region);
+// Returns what to do about a job that has no runner.
+const char *proto_job_runner_advice(const char *regions, char out[ERR_MESSAGE_SIZE]);
+
 // --- The keys of SHARD_JOBS_KEYSPACE: a prefix, and the job's id in decimal
 
 #define PROTO_JOB_LOCK   "job/lock/"    // an election, whose text names the runner

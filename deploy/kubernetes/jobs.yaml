@@ -34,6 +34,8 @@ spec:
           env:
             - {name: LIGHTCONE_ADDRESS, value: "lightcone-peers:7401"}
             - {name: LIGHTCONE_CERTS, value: /certs}
+            # Required for the jobs of keyspaces that are restricted to some regions.
+            - {name: LIGHTCONE_REGION, value: ""}
           resources:
             # A base backup needs LIGHTCONE_S3_BUFFER_MB (200 unless s3.conf sets it) and about 100 MB more,
             # and a change feed up to 256 MiB.

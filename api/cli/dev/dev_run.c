@@ -64,6 +64,7 @@ enum status dev_cluster_start_runner(const struct dev_cluster *self, struct err 
     const char *const argv[] = {"lightcone",
                                 "job",
                                 "run",
+                                "--region=any",
                                 "--address",
                                 addresses,
                                 "--secrets",

@@ -223,6 +223,7 @@ static const struct args_option create_options[] = {
          "s3://BUCKET/PREFIX, a webhook's URL, kafka://BROKERS/TOPIC, or an absolute path on "
          "the runners"),
     FLAG("replace", "if the job exists, replace all its options and keep its position"),
+    FLAG("any-region", "let runners take the job even outside the --regions of its keyspaces"),
     FLAG("all", "backup: save all keyspaces, along with settings, grants and jobs"),
     NUMBER("keep", "DURATION", UNITS_MS,
            "backup: how far back any instant stays restorable (default: forever)"),

@@ -15,8 +15,9 @@ static const char *state_of(const Lightcone__V1__Job *job) {
 
 static const char *problem_of(const Lightcone__V1__Job *job) {
     if (job->status == NULL) { return "this node has not read the job's status"; }
-    const bool waits = strcmp(state_of(job), "waiting") == 0;
-    return waits ? "no runner has it: is `lightcone job run` running?" : job->status->problem;
+    if (strcmp(state_of(job), "waiting") != 0) { return job->status->problem; }
+    return arena_format("no runner has it; %s",
+                        proto_job_runner_advice(job->regions, arena_alloc(1, ERR_MESSAGE_SIZE)));
 }
 
 static const char *lag_of(const Lightcone__V1__Job *job) {
@@ -31,11 +32,11 @@ static json_t *job_json(const Lightcone__V1__Job *job) {
                 "kind keyspace:null destination interval_ms? keep_ms? rate? accept_gap? topic? "
                 "concurrency? trust_rejections? start? end? scan? old_values? key_file? "
                 "s3_config? signing_key? since? secret_file? ca_file? kafka_config? "
-                "header_file? skip? tuples? timeout_ms?");
+                "header_file? skip? tuples? timeout_ms? any_region?");
     cli_json_string(object, "state", state_of(job));
     cli_json_string(object, "problem", problem_of(job)[0] != '\0' ? problem_of(job) : NULL);
     if (job->status != NULL) { json_fields(object, job->status, "position:time"); }
-    return json_fields(object, job, "runner:null status(lag_ms)");
+    return json_fields(object, job, "runner:null status(lag_ms) regions?");
 }
 
 static json_t *list_json(const Lightcone__V1__JobListResponse *list) {
@@ -116,6 +117,7 @@ static void print_job(struct cli *cli, const Lightcone__V1__Job *job) {
     TABLE_FIELD(&table, "done up to", "%s", text_format_timestamp(position, time));
     TABLE_FIELD(&table, "lag", "%s", lag_of(job));
     TABLE_FIELD(&table, "runner", "%s", job->runner[0] != '\0' ? job->runner : "-");
+    TABLE_FIELD(&table, "regions", "%s", job->regions[0] != '\0' ? job->regions : "any");
     TABLE_FIELD(&table, "created", "%s", text_format_timestamp(job->created, time));
     TABLE_FIELD(&table, "last changed by", "%s", job->by);
     table_print_fields(&table, cli->out, cli_style(cli));

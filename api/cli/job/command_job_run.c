@@ -11,6 +11,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #define MS_NS UINT64_C(1000000)
@@ -30,6 +31,7 @@ struct slot {
 
 struct runner {
     struct cli *cli;
+    const char *region;                          // empty = unknown
     uint64_t cluster;                            // as feed_identify_cluster gives it
     const Lightcone__V1__JobListResponse *list;  // the last one, in the arena
     struct slot *slots;
@@ -49,6 +51,7 @@ static void start(struct runner *self, struct slot *slot, const Lightcone__V1__J
     slot->arena = arena_steal();
     arena_adopt(own);
     worker->stopping = false;
+    worker->is_evicted = false;
     worker->done = false;
     if (slot->retry.failures == 0) { cli_warn(self->cli, "job %s: starting", job->name); }
     if (worker->job == NULL || pthread_create(&slot->thread, NULL, job_worker_run, worker) != 0) {
@@ -71,8 +74,16 @@ static void reap(struct runner *self, struct slot *slot) {
     self->held_count--;
 }
 
-static bool may_run(const Lightcone__V1__Job *job) {
-    return job != NULL && !job->paused && !job->lacks_keyspace;
+// A runner that does not know its region is taken to be in one of the cluster's.
+static bool may_hold_data(const struct runner *self, const Lightcone__V1__Job *job) {
+    if (job->regions[0] == '\0' || strcmp(self->region, "any") == 0) { return true; }
+    return self->region[0] == '\0'
+               ? !job->needs_region
+               : proto_job_has_region(job->regions, slice_from_string(self->region));
+}
+
+static bool may_run(const struct runner *self, const Lightcone__V1__Job *job) {
+    return job != NULL && !job->paused && !job->lacks_keyspace && may_hold_data(self, job);
 }
 
 // Nodes of release 0.5 do not report the keyspace's ID.
@@ -84,7 +95,7 @@ static bool has_changed(const Lightcone__V1__Job *job, const Lightcone__V1__Job 
 static void claim(struct runner *self, struct slot *slot, const Lightcone__V1__Job *job) {
     const uint64_t now_ns = progress_now_ns();
     const uint64_t delay_ns = min_u64(self->held_count, STEPS_MAX) * STEP_MS * MS_NS;
-    const bool is_free = may_run(job) && job->runner[0] == '\0';
+    const bool is_free = may_run(self, job) && job->runner[0] == '\0';
     struct err err;
     if (!is_free || slot->free_ns == 0) { slot->free_ns = is_free ? now_ns : 0; }
     if (!is_free || now_ns < max_u64(slot->free_ns + delay_ns, slot->retry_ns)) { return; }
@@ -102,10 +113,11 @@ static void claim(struct runner *self, struct slot *slot, const Lightcone__V1__J
 static void tend(struct runner *self, struct slot *slot, const Lightcone__V1__Job *job,
                  bool is_known) {
     struct job_worker *worker = &slot->worker;
-    const bool is_wanted = may_run(job);
+    const bool is_wanted = may_run(self, job);
     if (slot->is_running && worker->done) {
         reap(self, slot);
     } else if (slot->is_running && is_known) {
+        if (job != NULL && !may_hold_data(self, job)) { worker->is_evicted = true; }
         if (!is_wanted || has_changed(job, worker->job)) { worker->stopping = true; }
     } else if (!slot->is_running && worker->claim.lock != NULL) {
         if (is_wanted) {
@@ -202,9 +214,19 @@ static void mark_feeds(const struct runner *self) {
     }
 }
 
+static const char *region_of(const struct args *args) {
+    const char *region =
+        args_has(args, "region") ? args_text(args, "region") : getenv("LIGHTCONE_REGION");
+    return region != NULL ? region : "";
+}
+
 static enum cli_exit run(struct cli *cli) {
-    struct runner self = {.cli = cli};
+    struct runner self = {.cli = cli, .region = region_of(&cli->args)};
     struct err err = {0};
+    if (strpbrk(self.region, ", ") != NULL || strcmp(self.region, PROTO_JOB_NO_REGION) == 0) {
+        return cli_usage(cli, "--region: expected the name of one region, not \"%.80s\"",
+                         self.region);
+    }
     enum cli_exit exit = session_locate(cli);
     if (exit == CLI_OK) { exit = session_connect(cli, &(struct session_options){.patient = true}); }
     if (exit != CLI_OK) { return exit; }
@@ -228,6 +250,10 @@ static const struct args_option options[] = {
      .placeholder = "DIR",
      .help = "directory of the key and settings files that jobs name",
      .fallback = "/etc/lightcone/jobs"},
+    {.name = "region",
+     .kind = ARGS_TEXT,
+     .placeholder = "REGION",
+     .help = "the region of this runner, or any to take all jobs (default: $LIGHTCONE_REGION)"},
     {.name = "write-dir",
      .kind = ARGS_TEXT,
      .placeholder = "DIR",
@@ -248,10 +274,13 @@ const struct cli_command commands_job_run = {
     .verb = "run",
     .operands = "",
     .summary = "run the cluster's jobs",
-    .details = "Runs until interrupted, and restarts a job after any failure. Runners share the "
-               "jobs, and take over those of a dead or frozen runner within 30 seconds. Give all "
-               "of them the same secrets. Requires the admin role.",
-    .examples = "  lightcone job run --secrets /etc/lightcone/jobs\n",
+    .details =
+        "Runs until interrupted, and restarts a job after any failure. Runners share the "
+        "jobs, and take over those of a dead or frozen runner within 30 seconds. Give all "
+        "of them the same secrets. A runner takes only jobs whose data may be in its region; "
+        "without --region, only those whose data may be in every region that has nodes. "
+        "Requires the admin role.",
+    .examples = "  lightcone job run --region eu-west --secrets /etc/lightcone/jobs\n",
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
     .runs_until_stopped = true,

@@ -69,6 +69,7 @@ struct job_worker {
     struct job_claim claim;  // taken; the worker releases it
     const Lightcone__V1__Job *job;
     atomic_bool stopping;
+    atomic_bool is_evicted;  // its data may no longer be here, so it must not finish its work
     atomic_bool done;
     uint32_t hang_count;  // private: since a day passed without one
     uint64_t hang_ns;     // private: the time of the last

@@ -184,7 +184,8 @@ static int supervise(struct child *self) {
             kill_ns = progress_now_ns() + GRACE_NS;
         }
         self->is_hung = self->is_hung || has_hung(self);
-        if (is_stopped || self->is_hung || !lc_lock_held(worker->claim.lock, NULL)) {
+        if (is_stopped || self->is_hung || worker->is_evicted ||
+            !lc_lock_held(worker->claim.lock, NULL)) {
             kill_ns = min_u64(kill_ns, progress_now_ns());
         }
         if (progress_now_ns() >= kill_ns) {
@@ -202,7 +203,7 @@ static int supervise(struct child *self) {
 static void note_end(struct child *self, int how) {
     struct job_worker *worker = self->worker;
     while (drain(self, &self->output) || drain(self, &self->reports)) {}
-    if (worker->stopping) { return; }
+    if (worker->stopping || worker->is_evicted) { return; }
     if (!lc_lock_held(worker->claim.lock, &worker->err)) {
         err_wrap(&worker->err, "the lock was lost");
     } else if (self->is_hung) {

@@ -267,6 +267,17 @@ class CommandsTest(JobCase):
             self.cli(f"job delete {name}")
             self.assertEqual(len(self.json("pin list shop")["pins"]), left)
 
+    def test_a_runner_in_another_region_leaves_a_job_waiting(self):
+        self.cli("keyspace create local --regions region1")
+        self.cli(f"job create feed local --keyspace local --to {self.folder}/local")
+        self.create_feed()
+        self.runner("--region", "elsewhere")
+        self.catch_up("feed")
+        self.assertIn("only in region1", self.reaches("local", "waiting")["problem"])
+        self.assertFalse((self.folder / "local").exists())
+        self.runner("--region", "region1")
+        self.catch_up("local", keyspace="local")
+
     def test_the_lag_shows_without_any_runner(self):
         self.cli(f"job create outbox mail --keyspace shop --topic mail --to {self.folder}/mail")
         self.assertIn("job run", self.reaches("mail", "waiting")["problem"])

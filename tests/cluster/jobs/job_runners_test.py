@@ -207,6 +207,35 @@ class RunnersTest(JobCase):
         self.runner()
         wait(lambda: "all nodes were reset" in str(self.jobs()["feed"]["problem"]), 120, "the end of the feed")
 
+    def test_a_runner_takes_only_jobs_whose_data_may_be_in_its_region(self):
+        def takes(runner, *names):
+            wait(lambda: {name for name, pid in self.owners().items() if pid == runner.pid} == set(names), 90, f"the jobs {names}")
+
+        self.cluster = self.enterContext(Cluster(3)).found()
+        self.node = self.cluster.nodes[0]
+        for name, regions in ("shop", "any"), ("wide", "region1,region2,region3"), ("first", "region1"), ("second", "region2"):
+            self.cli(f"keyspace create {name} --regions {regions} --replicas 1")
+            self.cli(f"job create feed {name} --keyspace {name} --to {self.folder}/{name}")
+        backup = f"job create backup all --replace --all --to {self.folder}/saved"
+        self.cli(backup)
+        unplaced = self.runner()
+        takes(unplaced, "shop", "wide")
+        placed = self.runner("--region", "region2")
+        takes(placed, "second")
+        self.catch_up("shop", "wide", "second")
+        for report in self.cli("job list"), str(self.json("cluster status")["findings"]):
+            self.assertRegex(report, "first.*may be only in region1: start `job run --region")
+            self.assertRegex(report, "all.*no region may hold all keyspaces")
+        self.assertFalse((self.folder / "first").exists() or (self.folder / "saved").exists())
+        self.cli("keyspace alter first --read-regions region2")
+        self.cli("keyspace alter shop --regions region2")
+        takes(placed, "shop", "first", "second", "all")
+        self.cli("keyspace alter second --regions region3")
+        takes(placed, "shop", "first")
+        self.cli(f"{backup} --any-region")
+        self.catch_up("all")
+        takes(self.runner("--region", "any"), "second")
+
     def test_runners_share_the_jobs(self):
         runners = {self.runner().pid for _ in range(2)}
         for number in range(6):
