@@ -6,6 +6,8 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_home.h"
 
+#include <string.h>
+
 static struct node_job_source source_of(struct admin_call *call, const struct catalog_job *job) {
     return node_job_source(node_core_catalog(admin__core(call)), job);
 }
@@ -86,7 +88,7 @@ static void reply_changed(struct admin_call *call) {
     admin__reply(call, &response.base);
 }
 
-// A job that is created paused comes from a backup, which may have been restored only in part.
+// A job that is created paused may come from a backup, which may have been restored only in part.
 static bool finds_source(struct admin_call *call, const Lightcone__V1__JobChangeRequest *request) {
     const Lightcone__V1__JobSpec *spec = request->spec;
     if (spec->keyspace[0] == '\0' || request->paused) { return true; }
@@ -95,9 +97,24 @@ static bool finds_source(struct admin_call *call, const Lightcone__V1__JobChange
            (spec->topic[0] == '\0' || admin__topic_of(call, keyspace, spec->topic) != 0);
 }
 
+// A feed's position is in its keyspace, under its feed name, so a replacement must keep both.
+static enum status keep_position(struct admin_call *call, const struct catalog_job *old,
+                                 Lightcone__V1__JobSpec *spec, struct err *err) {
+    const struct node_job_source source = source_of(call, old);
+    spec->shares_position = spec_of(call, old)->shares_position;
+    if (spec->kind != LIGHTCONE__V1__JOB_KIND__JOB_KIND_FEED || source.keyspace == 0 ||
+        strcmp(source.name, spec->keyspace) == 0) {
+        return STATUS_OK;
+    }
+    return err_set(
+        err, STATUS_FAILED_PRECONDITION,
+        "the feed's position is in keyspace %.130s; create a new job, and then delete this one",
+        source.name);
+}
+
 static enum status take_spec(struct admin_call *call, struct catalog_job_change *command,
                              struct err *err) {
-    const Lightcone__V1__JobSpec *spec =
+    Lightcone__V1__JobSpec *spec =
         ((const Lightcone__V1__JobChangeRequest *)(const void *)call->request)->spec;
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     const struct catalog_job *old = catalog_job(catalog, command->job.name);
@@ -107,6 +124,7 @@ static enum status take_spec(struct admin_call *call, struct catalog_job_change 
     }
     if (st == STATUS_OK && command->step == CATALOG_JOB_REPLACE) {
         st = proto_job_check_replacement(spec_of(call, old), spec, err);
+        if (st == STATUS_OK) { st = keep_position(call, old, spec, err); }
     }
     for (uint32_t i = 0; i < catalog_job_count(catalog) && st == STATUS_OK; i++) {
         const struct catalog_job *other = catalog_job_at(catalog, i);

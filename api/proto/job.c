@@ -144,6 +144,9 @@ static const char *value_fault(const Lightcone__V1__JobSpec *spec) {
     if (spec->keep_ms != 0 && (spec->keep_ms < KEEP_MS_MIN || spec->keep_ms > KEEP_MS_MAX)) {
         return "--keep must be from 1h to 3650d";
     }
+    if (spec->shares_position && spec->kind != LIGHTCONE__V1__JOB_KIND__JOB_KIND_FEED) {
+        return "shares_position applies only to feed jobs";
+    }
     if (spec->concurrency > CONCURRENCY_MAX) { return "--concurrency must be at most 4096"; }
     if (spec->timeout_ms > TIMEOUT_MS_MAX) { return "--timeout must be at most 1h"; }
     if (spec->skip[strspn(spec->skip, "0123456789abcdef,")] != '\0') {
@@ -171,6 +174,10 @@ enum status proto_job_check(const Lightcone__V1__JobSpec *spec, struct err *err)
 
 enum status proto_job_check_version(const Lightcone__V1__JobSpec *spec, uint32_t version,
                                     struct err *err) {
+    if (spec->shares_position && version < CLUSTER_VERSION_JOB_OPTIONS) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "shares_position requires cluster version %d", CLUSTER_VERSION_JOB_OPTIONS);
+    }
     for (const struct proto_job_field *it = proto_job_fields; it->name != NULL; it++) {
         if (it->version > version && proto_job_has(spec, it)) {
             return err_set(

@@ -209,7 +209,7 @@ static enum status serve(struct runner *self, struct err *err) {
 static void mark_feeds(const struct runner *self) {
     for (size_t i = 0; self->list != NULL && i < self->list->n_jobs; i++) {
         const Lightcone__V1__Job *job = self->list->jobs[i];
-        if (job->spec->kind != LIGHTCONE__V1__JOB_KIND__JOB_KIND_FEED) { continue; }
+        if (job->spec->kind != JOB_KIND(FEED)) { continue; }
         (void)feed_mark_reset(self->cli, self->cluster, job->spec->keyspace, job_feed_name(job));
     }
 }

@@ -9,7 +9,9 @@
 
 #include <pthread.h>
 
-#define JOB_NEEDS_ADMIN "running or changing jobs requires the admin role"
+#define JOB_NEEDS_ADMIN  "running or changing jobs requires the admin role"
+#define JOB_ACTION(name) LIGHTCONE__V1__JOB_ACTION__JOB_ACTION_##name
+#define JOB_KIND(name)   LIGHTCONE__V1__JOB_KIND__JOB_KIND_##name
 
 // --- A job's lock, and the rows that it guards.
 // Invariants: a row is written only while the lock is held.
@@ -46,9 +48,44 @@ NODISCARD enum status job_claim_save(struct job_claim *self, struct err *err);
 NODISCARD enum status job_claim_erase(struct job_claim *self, struct err *err);
 void job_claim_release(struct job_claim *self);
 
+// --- What the commands share.
+// Ownership:  results belong to the arena.
+
+enum { JOB_STOP_MS = 30000 };  // a dead runner's lock expires sooner
+
 // Returns the job of that name, or NULL and cli->failure. If it `is_optional` and does not exist,
 // that is CLI_OK.
 const Lightcone__V1__Job *job_find(struct cli *cli, const char *name, bool is_optional);
+// `id` is 0 for a new job, which is paused if it is a feed. Returns NULL after a failure.
+const Lightcone__V1__JobChangeResponse *job_change(struct cli *cli, Lightcone__V1__JobAction action,
+                                                   const char *name, uint64_t id,
+                                                   Lightcone__V1__JobSpec *spec);
+// Returns a claim that is not taken yet. The arena releases it.
+struct job_claim *job_claim_of(struct cli *cli, const Lightcone__V1__Job *job);
+enum cli_exit job_report(struct cli *cli, const char *name, const char *outcome);
+
+// --- The position of a feed or ledger in the session's keyspace, and the changes after it.
+
+struct job_position {
+    uint64_t at;        // 0 = no shard has the pin
+    bool is_restoring;  // in place
+};
+NODISCARD enum status job_position_find(const struct session *session, uint64_t pin,
+                                        struct job_position *out, struct err *err);
+NODISCARD enum status job_find_present(const struct session *session, uint64_t *out,
+                                       struct err *err);
+
+struct job_backlog {
+    uint64_t pin;
+    struct slice start;
+    struct slice end;
+    uint64_t after;   // is known to be delivered, even if the pin is older
+    uint64_t until;   // 0 = now
+    bool lacks_rows;  // the first scan is unfinished
+};
+// FAILED_PRECONDITION if releasing the pin would abandon changes that can still be delivered.
+NODISCARD enum status job_backlog_check(const struct session *session,
+                                        const struct job_backlog *backlog, struct err *err);
 
 // --- The command line of a job.
 // Ownership:  results belong to the arena.
@@ -56,7 +93,8 @@ const Lightcone__V1__Job *job_find(struct cli *cli, const char *name, bool is_op
 // Returns the words, terminated by NULL. `secrets` is a directory. Once the job has a position,
 // its command must fail rather than start over.
 const char **job_command(const Lightcone__V1__Job *job, const char *secrets, uint64_t position);
-// Returns the NAME of `feed send`, which no other job has ever had.
+// Returns the NAME of `feed send`: the job's own, or else this prefix and the job's id.
+#define JOB_FEED_PREFIX "job-"
 const char *job_feed_name(const Lightcone__V1__Job *job);
 
 // --- Runs a job's command once, as a child process, and saves what it reports.

@@ -43,13 +43,14 @@ static const char *destination_of(const Lightcone__V1__JobSpec *spec, bool sends
 }
 
 const char *job_feed_name(const Lightcone__V1__Job *job) {
-    return arena_format("job-%" PRIu64, job->id);
+    return job->spec->shares_position ? job->name
+                                      : arena_format(JOB_FEED_PREFIX "%" PRIu64, job->id);
 }
 
 const char **job_command(const Lightcone__V1__Job *job, const char *secrets, uint64_t position) {
     const Lightcone__V1__JobSpec *spec = job->spec;
-    const bool is_feed = spec->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_FEED;
-    const bool sends = is_feed || spec->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_OUTBOX;
+    const bool is_feed = spec->kind == JOB_KIND(FEED);
+    const bool sends = is_feed || spec->kind == JOB_KIND(OUTBOX);
     const char **words = arena_alloc(WORDS_MAX, sizeof(*words));
     const char **next = words;
     *next++ = proto_job_kind_name(spec->kind);
@@ -61,10 +62,8 @@ const char **job_command(const Lightcone__V1__Job *job, const char *secrets, uin
             *next++ = arena_format("--%s%s", it->option, value_of(spec, it, secrets));
         }
     }
-    if (spec->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_BACKUP) { *next++ = "--compress"; }
-    if (spec->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_LEDGER && position != 0) {
-        *next++ = "--no-create";
-    }
+    if (spec->kind == JOB_KIND(BACKUP)) { *next++ = "--compress"; }
+    if (spec->kind == JOB_KIND(LEDGER) && position != 0) { *next++ = "--no-create"; }
     if (is_feed && position == 0) { *next++ = arena_format("--after=%" PRIu64, job->created); }
     if (spec->keyspace[0] == '\0') {
         *next = "--all";

@@ -5,9 +5,12 @@ cluster_suite(
     data = ["runner_case.py"],
     slow = {
         "job_commands_test": [
+            "CommandsTest.test_a_feed_keeps_its_position_through_the_upgrade",
+            "CommandsTest.test_a_feed_that_cannot_start_is_not_created",
             "CommandsTest.test_a_job_moves_on_a_swap_but_not_after_a_deletion",
             "CommandsTest.test_a_ledger_without_its_pin_never_forks",
             "CommandsTest.test_commands_keep_their_keyspace_while_the_runner_is_behind",
+            "CommandsTest.test_deleting_a_job_abandons_changes_only_by_force",
             "CommandsTest.test_deleting_a_job_keeps_the_pin_that_another_shares",
             "CommandsTest.test_jobs_get_their_keyspace_at_the_upgrade",
         ],

@@ -11,7 +11,7 @@ import grpc
 from cluster import LIGHTCONE, wait
 from runner_case import JobCase, children, is_alive
 from scrape import series
-from stubs import pb
+from stubs import pb, restore_id
 
 
 class CommandsTest(JobCase):
@@ -74,7 +74,7 @@ class CommandsTest(JobCase):
         replace = f"job create feed feed --replace --keyspace shop --to {self.receiver.url}/new --secret-file hook.secret --scan"
         self.assertIn("a job keeps its", self.cli(replace, 1))
         self.cli(f"{replace} --prefix order/")
-        self.assertRegex(self.cli("job show feed"), r"feed send --webhook=\S+/new .* shop job-\d+\nstate +paused")
+        self.assertRegex(self.cli("job show feed"), r"feed send --webhook=\S+/new .* shop feed\nstate +paused")
         self.cli("job resume feed")
         self.catch_up("feed")
         self.assertEqual(self.keys("/new"), {"order/3"})
@@ -84,6 +84,86 @@ class CommandsTest(JobCase):
         self.assertEqual((self.jobs(), self.json("pin list shop")["pins"], self.cli("kv count lightcone-jobs")), ({}, [], "0\n"))
         runner.terminate()
         self.assertEqual(runner.wait(60), 0)
+
+    def send_by_hand(self, key):
+        """Runs the feed `feed` as a command until it has delivered the key."""
+        words = f"feed send shop feed --after now --webhook {self.receiver.url}/feed --secret-file {self.folder}/hook.secret".split()
+        with subprocess.Popen([LIGHTCONE, "--address", self.node.rpc, *words], env={**os.environ, "no_proxy": "*"}) as sender:
+            try:
+                wait(lambda: self.receiver.events("/feed"), 60, "the start")
+                now = int(self.json(f"kv put shop {key} 1")["timestamp"])
+                wait(lambda: any(it["kind"] == "resolved" and int(it["timestamp"]) >= now for it in self.receiver.events("/feed")), 60, key)
+            finally:
+                sender.terminate()
+
+    def test_a_feed_job_continues_the_command_of_its_name(self):
+        self.send_by_hand("before")
+        self.cli("kv put shop between 1")
+        create = f"job create feed feed --keyspace shop --to {self.receiver.url}/job --secret-file hook.secret"
+        self.assertIn("omit --scan", self.cli(f"{create} --scan", 1))
+        self.cli(create)
+        self.cli("keyspace create other")
+        self.assertIn("position is in keyspace shop", self.cli(f"{create} --replace --keyspace other", 1))
+        self.assertIn("not delivered yet", self.cli("job delete feed", 1))
+        self.runner()
+        self.catch_up("feed")
+        self.assertEqual((self.keys("/job"), len(self.json("pin list shop")["pins"])), ({"between", "marker"}, 1))
+        self.cli("kv put shop last 1")
+        self.cli("job delete feed")
+        self.assertIn("last", self.keys("/job"))
+
+    def test_a_feed_keeps_its_position_through_the_upgrade(self):
+        self.start_at_version_13()
+        self.send_by_hand("before")
+        self.assertIn("cluster upgrade", self.cli(f"job create feed feed --keyspace shop --to {self.folder}/feed", 1))
+        self.create_feed(name="old")
+        self.cli("kv put shop missed 1")
+        self.upgrade()
+        self.create_feed("--replace --old", "old")
+        twin = f"job-{self.jobs()['old']['id']}"
+        self.create_feed(name=twin)
+        self.runner()
+        self.catch_up("old", twin)
+        self.assertEqual((self.keys("/old"), self.keys(f"/{twin}")), ({"missed", "marker"}, {"marker"}))
+
+    def test_deleting_a_job_abandons_changes_only_by_force(self):
+        self.cli(f"job create ledger ledger --keyspace shop --to {self.folder}/ledger --signing-key shop.key")
+        runner = self.runner()
+        wait(lambda: int(self.jobs()["ledger"].get("position", 0)), 60, "the first seal")
+        runner.terminate()
+        self.assertEqual(runner.wait(60), 0)
+        for name, options in ("scan", "--scan --prefix none/"), ("behind", "--prefix order/"), ("idle", "--prefix none/"):
+            self.create_feed(options, name)
+        self.cli("kv put shop order/1 paid")
+        self.cli("job pause ledger")
+        self.cli("job delete idle")
+        for name, state in ("scan", "waiting"), ("behind", "waiting"), ("ledger", "paused"):
+            self.assertIn("not delivered yet", self.cli(f"job delete {name}", 1))
+            self.reaches(name, state)
+            self.cli(f"job delete {name} --force")
+        self.assertEqual((self.jobs(), self.json("pin list shop")["pins"]), ({}, []))
+
+    def test_a_feed_that_cannot_start_is_not_created(self):
+        def fence(action, **more):
+            request = pb.KeyspaceFenceRequest(keyspace_id=shop, restore=restore_id(staging), action=action, **more)
+            return self.node.admin.KeyspaceFence(request, timeout=30)
+
+        def pin(number):
+            self.node.admin.ShardRetain(pb.ShardRetainRequest(keyspace_id=shop, pin=pb.Pin(id=number, owner="test"), ttl_ms=600000), timeout=30)
+
+        self.cli("keyspace create staging")
+        shop, staging = (it["id"] for it in self.json("keyspace list")["keyspaces"])
+        create = f"job create feed feed --keyspace shop --to {self.receiver.url}/feed --secret-file hook.secret"
+        run = fence(pb.FENCE_ACTION_FENCE).run
+        self.assertIn("being restored in place", self.cli(create, 1))
+        fence(pb.FENCE_ACTION_FINISH, run=run)
+        self.cli(create)
+        for number in range(1, 64):
+            pin(number)
+        self.assertIn("the feed cannot start", self.cli(create.replace("feed feed", "feed extra"), 1))
+        self.assertEqual(list(self.jobs()), ["feed"])
+        self.runner()
+        self.catch_up("feed")
 
     def test_a_job_passes_its_options_to_its_command(self):
         (self.folder / "headers").write_text("Authorization: Bearer key\n")
