@@ -2,6 +2,8 @@
 // Pins are stored in the shards. The list joins those of one id.
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/feed/feed.h"
+#include "api/cli/job/job.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/mem.h"
 
@@ -74,6 +76,13 @@ static enum cli_exit release(struct cli *cli, const struct session *session,
     struct err err = {0};
     for (size_t i = 0; i < pins->count; i++) {
         if (pins->items[i].pin.id != id) { continue; }
+        const struct slice owner = slice_from_string(pins->items[i].pin.owner);
+        if (slice_has_prefix(owner, SLICE_LITERAL(FEED_PIN_OWNER)) &&
+            !args_flag(&cli->args, "force") &&
+            job_backlog_check(session, &(struct job_backlog){.pin = id}, &err) != STATUS_OK) {
+            return cli_fail_err(cli, &err,
+                                "let the feed catch up, or abandon its changes with --force");
+        }
         if (retain_release(session, id, &err) != STATUS_OK) {
             return cli_fail_err(cli, &err, NULL);
         }
@@ -137,6 +146,12 @@ const struct cli_command commands_pin_list = {
     .run = run_list,
 };
 
+static const struct args_option release_options[] = {
+    {.name = "force",
+     .kind = ARGS_FLAG,
+     .help = "release a feed's pin even if the keyspace has changed since its position"},
+};
+
 const struct cli_command commands_pin_release = {
     .noun = "pin",
     .verb = "release",
@@ -146,5 +161,6 @@ const struct cli_command commands_pin_release = {
     .examples = "  lightcone pin release users 5f3c9a0e71d2b648\n",
     .operand_min = 2,
     .operand_max = 2,
+    .options = {release_options, sizeof(release_options) / sizeof(release_options[0])},
     .run = run_release,
 };

@@ -99,6 +99,8 @@ class CommandsTest(JobCase):
     def test_a_feed_job_continues_the_command_of_its_name(self):
         self.send_by_hand("before")
         self.cli("kv put shop between 1")
+        (pin,) = self.json("pin list shop")["pins"]
+        self.assertIn("not delivered yet", self.cli(f"pin release shop {pin['id']}", 1))
         create = f"job create feed feed --keyspace shop --to {self.receiver.url}/job --secret-file hook.secret"
         self.assertIn("omit --scan", self.cli(f"{create} --scan", 1))
         self.cli(create)
