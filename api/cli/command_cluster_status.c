@@ -345,8 +345,7 @@ static bool may_pass(enum status st) {
 static enum cli_exit wait_healthy(struct cli *cli) {
     const enum cli_exit exit = session_locate(cli);
     if (exit != CLI_OK) { return exit; }
-    struct wait wait =
-        wait_start(args_has(&cli->args, "timeout") ? cli->timeout_ms : WAIT_FOREVER, WAIT_PAUSE_MS);
+    struct wait wait = wait_start(cli->has_timeout ? cli->timeout_ms : WAIT_FOREVER, WAIT_PAUSE_MS);
     struct err err;
     do {
         err = check_all_nodes(cli->session);

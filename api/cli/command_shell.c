@@ -239,25 +239,10 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
         (void)complain(self, STATUS_INVALID_ARGUMENT, message);
         return CLI_USAGE;
     }
-    char address[SESSION_ADDRESSES_SIZE + 3 * PATH_MAX];
-    char certs[PATH_MAX + 16];
-    char timeout[TEXT_SIZE];
-    char *words[STATEMENT_WORDS_MAX + 6];
+    char *words[STATEMENT_WORDS_MAX + 2];
     static char program[] = "lightcone";
-    static char tuples[] = "--tuples";
     int count = 0;
     words[count++] = program;
-    if (cli->tuples) { words[count++] = tuples; }
-    (void)snprintf(timeout, sizeof(timeout), "--timeout=%" PRIu32 "ms", cli->timeout_ms);
-    words[count++] = timeout;
-    if (cli->address != NULL) {
-        (void)snprintf(address, sizeof(address), "--address=%s", cli->address);
-        words[count++] = address;
-    }
-    if (cli->certs != NULL) {
-        (void)snprintf(certs, sizeof(certs), "--certs=%s", cli->certs);
-        words[count++] = certs;
-    }
     for (uint32_t i = 0; i < statement->word_count; i++) {
         words[count++] = (char *)(uintptr_t)statement->words[i].data;
         if (strlen(words[count - 1]) != statement->words[i].size) {
@@ -273,7 +258,8 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
                         .err_terminal = cli->err_terminal,
                         .colour = cli->colour,
                         .width = cli->width,
-                        .in_transaction = self->txn != NULL};
+                        .in_transaction = self->txn != NULL,
+                        .shell = cli};
     const enum cli_exit exit = cli_run(&inner, count, words);
     if (self->script != NULL) { (void)fclose(inner.in); }
     return exit;

@@ -112,6 +112,14 @@ static void take_globals(struct cli *cli) {
     cli->timeout_ms = (uint32_t)args_number(&cli->args, "timeout");
     cli->address = args_text_of(&cli->args, &options[COMMANDS_GLOBAL_ADDRESS]);
     cli->certs = args_text_of(&cli->args, &options[COMMANDS_GLOBAL_CERTS]);
+    cli->has_timeout = args_has(&cli->args, "timeout");
+    const struct cli *shell = cli->shell;
+    if (shell == NULL) { return; }
+    cli->tuples |= shell->tuples;
+    if (!cli->has_timeout) { cli->timeout_ms = shell->timeout_ms; }
+    cli->has_timeout |= shell->has_timeout;
+    if (cli->address == NULL) { cli->address = shell->address; }
+    if (cli->certs == NULL) { cli->certs = shell->certs; }
 }
 
 static enum cli_exit check_operands(struct cli *cli) {

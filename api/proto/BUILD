@@ -60,7 +60,10 @@ lightcone_cc_library(
 lightcone_cc_library(
     name = "job",
     srcs = ["job.c"],
-    hdrs = ["job.h"],
+    hdrs = [
+        "job.h",
+        "job_fields.h",
+    ],
     visibility = ["//api:__subpackages__"],
     deps = [
         ":lightcone",

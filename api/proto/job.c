@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/proto/job.h"
 
+#include "api/proto/job_fields.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/utf8.h"
 
@@ -19,33 +20,30 @@ enum { TIMEOUT_MS_MAX = 3600000 };
 #define KEEP_MS_MIN UINT64_C(3600000)
 #define KEEP_MS_MAX (UINT64_C(3650) * 24 * 3600000)
 
-const struct proto_job_field proto_job_fields[] = {
-    {"interval_ms", "interval", .kinds = STORES},
-    {"keep_ms", "keep", .kinds = KIND(BACKUP)},
-    {"rate", "rate", .kinds = KIND(BACKUP)},
-    {"key_file", "key-file", KIND(BACKUP), .is_file = true},
-    {"s3_config", "s3-config", STORES, TO(S3), .is_file = true},
-    {"signing_key", "signing-key", KIND(LEDGER), .is_required = true, .is_file = true},
-    {"since", "since", KIND(LEDGER), .is_file = true},
-    {"accept_gap", "accept-gap", .kinds = KIND(LEDGER)},
-    {"topic", "topic", KIND(OUTBOX), .is_required = true},
-    {"concurrency", "concurrency", .kinds = KIND(OUTBOX)},
-    {"trust_rejections", "trust-rejections", .kinds = KIND(OUTBOX)},
-    {"secret_file", "secret-file", SENDERS, TO(WEBHOOK), .is_required = true, .is_file = true},
-    {"ca_file", "ca-file", SENDERS, TO(WEBHOOK), .is_file = true},
-    {"kafka_config", "kafka-config", SENDERS, TO(KAFKA), .is_file = true},
-    {"start", "start", .kinds = KIND(FEED)},
-    {"end", "end", .kinds = KIND(FEED)},
-    {"scan", "scan", .kinds = KIND(FEED)},
-    {"old_values", "old", .kinds = KIND(FEED)},
-    {"header_file", "header-file", SENDERS, TO(WEBHOOK), .is_file = true,
-     .version = CLUSTER_VERSION_JOB_OPTIONS},
-    {"skip", "skip", KIND(FEED), .version = CLUSTER_VERSION_JOB_OPTIONS},
-    {"tuples", "tuples", SENDERS, .version = CLUSTER_VERSION_JOB_OPTIONS},
-    {"timeout_ms", "timeout", STORES | SENDERS, .version = CLUSTER_VERSION_JOB_OPTIONS},
-    {"any_region", "any-region", STORES | SENDERS, .version = CLUSTER_VERSION_JOB_OPTIONS},
-    {.name = NULL},
+// The words of job_fields.h.
+#define KINDS_BACKUP  KIND(BACKUP)
+#define KINDS_LEDGER  KIND(LEDGER)
+#define KINDS_OUTBOX  KIND(OUTBOX)
+#define KINDS_FEED    KIND(FEED)
+#define KINDS_STORES  STORES
+#define KINDS_SENDERS SENDERS
+#define KINDS_ALL     (STORES | SENDERS)
+#define ONLY_TO(name) .destinations = TO(name)
+#define NEEDS_14      .version = CLUSTER_VERSION_JOB_OPTIONS
+enum {
+    TYPE_SHARED,
+    TYPE_FLAG,
+    TYPE_FILE,
+    TYPE_TOPIC,
+    TYPE_IDS,
+    TYPE_COUNT,
+    TYPE_DURATION,
+    TYPE_RATE
 };
+
+#define FIELD(field, option, type, kinds, help, ...) \
+    {#field, option, KINDS_##kinds, .is_file = TYPE_##type == TYPE_FILE, __VA_ARGS__},
+const struct proto_job_field proto_job_fields[] = {PROTO_JOB_FIELDS(FIELD){.name = NULL}};
 
 const char *proto_job_kind_name(Lightcone__V1__JobKind kind) {
     static const char *const names[] = {NULL, "backup", "ledger", "outbox", "feed"};

@@ -30,6 +30,7 @@ struct proto_job_field {
     uint32_t destinations;  // likewise; 0 = all
     bool is_required;       // wherever it applies
     bool is_file;           // in the runner's secrets directory
+    bool is_withheld;       // the job's command does not get it as an option
     uint32_t version;       // the cluster version that it requires; 0 = any
 };
 // Ends with a NULL name.

@@ -55,9 +55,10 @@ struct cli {
     bool in_terminal;
     bool out_terminal;
     bool err_terminal;
-    bool colour;          // allowed at all (NO_COLOR)
-    uint32_t width;       // of the terminal; 0 = unknown
-    bool in_transaction;  // of a shell, which a command cannot join
+    bool colour;              // allowed at all (NO_COLOR)
+    uint32_t width;           // of the terminal; 0 = unknown
+    bool in_transaction;      // of a shell, which a command cannot join
+    const struct cli *shell;  // supplies the global options that the line omits; may be NULL
     // Set by cli_run.
     const struct cli_command *command;
     struct args args;
@@ -65,6 +66,7 @@ struct cli {
     bool quiet;
     bool verbose;  // set by commands that have --verbose
     uint32_t timeout_ms;
+    bool has_timeout;                  // it was given, on the line or to the shell
     const char *address;               // as given; NULL = not given
     const char *certs;                 // likewise
     bool cut_off;                      // the command has stopped because out is broken

@@ -184,8 +184,7 @@ static enum cli_exit serve(struct cli *cli, struct asking *asking) {
 
 // The addresses are settled once, so that the page never turns to another cluster.
 static enum cli_exit run(struct cli *cli) {
-    struct asking asking = {.timeout_ms = args_has(&cli->args, "timeout") ? cli->timeout_ms
-                                                                          : REQUEST_TIMEOUT_MS};
+    struct asking asking = {.timeout_ms = cli->has_timeout ? cli->timeout_ms : REQUEST_TIMEOUT_MS};
     enum cli_exit exit = session_addresses(cli, &asking.addresses);
     if (exit != CLI_OK) { return exit; }
     interrupt_catch();

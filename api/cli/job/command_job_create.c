@@ -5,13 +5,15 @@
 #include "api/cli/job/job.h"
 #include "api/cli/session/range.h"
 #include "api/cli/session/retain.h"
+#include "api/proto/job_fields.h"
 #include "dataplane/base/cluster_version.h"
 
 #include <string.h>
 
-enum { TIMEOUT_MS_DEFAULT = 10000 };
-
 // --- The options
+
+static const struct args_option range_options[] = {RANGE_OPTIONS};
+enum { RANGE_OPTION_COUNT = sizeof(range_options) / sizeof(range_options[0]) };
 
 static void take_option(const struct args *args, const struct proto_job_field *field,
                         Lightcone__V1__JobSpec *out) {
@@ -42,6 +44,12 @@ static enum cli_exit take_spec(struct cli *cli, const struct range *range,
     }
     if (!args_has(args, "to")) { return cli_usage(cli, "specify a destination with --to"); }
     out->destination = (char *)args_text(args, "to");
+    for (size_t i = 0; i < RANGE_OPTION_COUNT && out->kind != JOB_KIND(FEED); i++) {
+        if (args_has(args, range_options[i].name)) {
+            return cli_usage(cli, "--%s does not apply to %s jobs", range_options[i].name,
+                             proto_job_kind_name(out->kind));
+        }
+    }
     out->start = (ProtobufCBinaryData){range->start.size, range->start.data};
     out->end = (ProtobufCBinaryData){range->end.size, range->end.data};
     for (const struct proto_job_field *it = proto_job_fields; it->name != NULL; it++) {
@@ -51,10 +59,8 @@ static enum cli_exit take_spec(struct cli *cli, const struct range *range,
             return cli_usage(cli, "--%s must not be empty", it->option);
         }
     }
-    // `shell --tuples` passes this to every command, and backups and ledgers print no keys.
-    if (out->kind == JOB_KIND(BACKUP) || out->kind == JOB_KIND(LEDGER)) { out->tuples = false; }
-    // The shell always passes --timeout too, and a script's short one is meant for this call.
-    if (out->timeout_ms <= TIMEOUT_MS_DEFAULT) { out->timeout_ms = 0; }
+    // A shell's --tuples decides how a sender prints its keys, like those of any other command.
+    out->tuples |= cli->tuples && (out->kind == JOB_KIND(OUTBOX) || out->kind == JOB_KIND(FEED));
     const enum cli_exit exit = feed_check_skip(cli);
     if (exit != CLI_OK) { return exit; }
     return proto_job_check(out, &err) == STATUS_OK ? CLI_OK : cli_usage(cli, "%s", err.message);
@@ -186,44 +192,41 @@ static enum cli_exit run_create(struct cli *cli) {
         .number_min = 1, .number_max = 3650 * ARGS_DAY_US / 1000, .help = (text)     \
     }
 
+// The words of job_fields.h.
+#define OPTION_SHARED(option, text)
+#define OPTION_FLAG(option, text)     FLAG(option, text),
+#define OPTION_FILE(option, text)     TEXT(option, "NAME", text),
+#define OPTION_TOPIC(option, text)    TEXT(option, "TOPIC", text),
+#define OPTION_IDS(option, text)      TEXT(option, "ID[,...]", text),
+#define OPTION_COUNT(option, text)    NUMBER(option, "N", UNITS_NONE, text),
+#define OPTION_DURATION(option, text) NUMBER(option, "DURATION", UNITS_MS, text),
+#define OPTION_RATE(option, text) \
+    {.name = (option),            \
+     .kind = ARGS_NUMBER,         \
+     .placeholder = "SIZE",       \
+     .unit = UNITS_BYTES,         \
+     .bare_unit = UNITS_BYTES,    \
+     .per_second = true,          \
+     .number_min = 1,             \
+     .number_max = UINT64_MAX,    \
+     .help = (text)},
+#define FOR_BACKUP                                    "backup: "
+#define FOR_LEDGER                                    "ledger: "
+#define FOR_OUTBOX                                    "outbox: "
+#define FOR_FEED                                      "feed: "
+#define FOR_STORES                                    "backup, ledger: "
+#define FOR_SENDERS                                   "outbox, feed: "
+#define FOR_ALL                                       ""
+#define OPTION(field, option, type, kinds, help, ...) OPTION_##type(option, FOR_##kinds help)
+
 static const struct args_option create_options[] = {
     TEXT("keyspace", "KEYSPACE", "the keyspace to read"),
     TEXT("to", "DESTINATION",
          "s3://BUCKET/PREFIX, a webhook's URL, kafka://BROKERS/TOPIC, or an absolute path on "
          "the runners"),
     FLAG("replace", "if the job exists, replace all its options and keep its position"),
-    FLAG("any-region", "let runners take the job even outside the --regions of its keyspaces"),
     FLAG("all", "backup: save all keyspaces, along with settings, grants and jobs"),
-    NUMBER("keep", "DURATION", UNITS_MS,
-           "backup: how far back any instant stays restorable (default: forever)"),
-    {.name = "rate",
-     .kind = ARGS_NUMBER,
-     .placeholder = "SIZE",
-     .unit = UNITS_BYTES,
-     .bare_unit = UNITS_BYTES,
-     .per_second = true,
-     .number_min = 1,
-     .number_max = UINT64_MAX,
-     .help = "backup: limit per second for base backups (default: 64MB)"},
-    TEXT("key-file", "NAME", "backup: the encryption key"),
-    NUMBER("interval", "DURATION", UNITS_MS,
-           "backup, ledger: how often to save changes, from 1s to 2m"),
-    TEXT("s3-config", "NAME", "backup, ledger: the S3 settings"),
-    TEXT("signing-key", "NAME", "ledger: its .key file"),
-    TEXT("since", "NAME", "ledger: its last checkpoint, if its pin is gone"),
-    FLAG("accept-gap", "ledger: if changes may be missing, record a gap and continue"),
-    TEXT("topic", "TOPIC", "outbox: the topic to deliver"),
-    NUMBER("concurrency", "N", UNITS_NONE, "outbox: maximum number of messages in flight"),
-    FLAG("trust-rejections", "outbox: as in `outbox send`"),
-    TEXT("secret-file", "NAME", "outbox, feed: the webhook's signing secret"),
-    TEXT("header-file", "NAME", "outbox, feed: additional HTTP headers for the webhook"),
-    TEXT("ca-file", "NAME", "outbox, feed: CA certificates to trust for the webhook"),
-    TEXT("kafka-config", "NAME", "outbox, feed: librdkafka settings"),
-    FLAG("scan", "feed: send the current rows first"),
-    FLAG("old", "feed: also send the value before each change"),
-    TEXT("skip", "ID[,...]",
-         "feed: never send these events; `job list` shows the ID of one that is refused"),
-    RANGE_OPTIONS,
+    PROTO_JOB_FIELDS(OPTION) RANGE_OPTIONS,
 };
 
 const struct cli_command commands_job_create = {
@@ -236,7 +239,7 @@ const struct cli_command commands_job_create = {
         "follow`, `outbox send` or `feed send`. An option that takes a NAME refers to a "
         "file in the runners' --secrets directory. A key range applies only to feeds. "
         "A feed continues from the position of a `feed send` with the same NAME, if there is one. "
-        "--tuples, and a --timeout above the default, also apply to the job's command.",
+        "--tuples and --timeout also apply to the job's command.",
     .examples = "  lightcone job create backup all --all --to s3://backups/prod --keep 30d\n"
                 "  lightcone job create ledger b --keyspace b --to s3://audit --signing-key b.key\n"
                 "  lightcone job create outbox m --keyspace a --topic m --to kafka://k:9092/m\n"

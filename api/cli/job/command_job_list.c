@@ -3,6 +3,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/job/job.h"
 #include "api/cli/session/json_fields.h"
+#include "api/proto/job_fields.h"
 
 #include <string.h>
 
@@ -26,13 +27,11 @@ static const char *lag_of(const Lightcone__V1__Job *job) {
                : units_format_duration(job->lag_ms * 1000000, arena_alloc(1, TEXT_SIZE));
 }
 
+#define MEMBER(field, ...) " " #field "?"
+
 static json_t *job_json(const Lightcone__V1__Job *job) {
     json_t *object = json_of(job, "name id created:time by paused");
-    json_fields(object, job->spec,
-                "kind keyspace:null destination interval_ms? keep_ms? rate? accept_gap? topic? "
-                "concurrency? trust_rejections? start? end? scan? old_values? key_file? "
-                "s3_config? signing_key? since? secret_file? ca_file? kafka_config? "
-                "header_file? skip? tuples? timeout_ms? any_region?");
+    json_fields(object, job->spec, "kind keyspace:null destination" PROTO_JOB_FIELDS(MEMBER));
     cli_json_string(object, "state", state_of(job));
     cli_json_string(object, "problem", problem_of(job)[0] != '\0' ? problem_of(job) : NULL);
     if (job->status != NULL) { json_fields(object, job->status, "position:time"); }

@@ -57,8 +57,7 @@ const char **job_command(const Lightcone__V1__Job *job, const char *secrets, uin
     *next++ = sends ? "send" : "follow";
     *next++ = destination_of(spec, sends);
     for (const struct proto_job_field *it = proto_job_fields; it->name != NULL; it++) {
-        if (proto_job_has(spec, it) && strcmp(it->name, "topic") != 0 &&
-            strcmp(it->name, "any_region") != 0) {
+        if (proto_job_has(spec, it) && !it->is_withheld) {
             *next++ = arena_format("--%s%s", it->option, value_of(spec, it, secrets));
         }
     }

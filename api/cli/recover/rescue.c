@@ -42,8 +42,8 @@ static enum cli_exit read_elsewhere(struct walk *self, struct slice start, struc
     enum status st = lc_scan_open_per_page(self->session->client, &options, &scan, &err);
     while (st == STATUS_OK && exit == CLI_OK) {
         const struct lc_row *row = NULL;
-        lc_scan_set_page_timeout(scan, args_has(&self->cli->args, "timeout") ? self->cli->timeout_ms
-                                                                             : OTHER_NODE_MS);
+        lc_scan_set_page_timeout(scan,
+                                 self->cli->has_timeout ? self->cli->timeout_ms : OTHER_NODE_MS);
         st = lc_scan_next(scan, &row, &err);
         if (st != STATUS_OK || row == NULL) { break; }
         exit = self->rescue->row(

@@ -148,7 +148,7 @@ enum cli_exit range_walk(struct cli *cli, const struct session *session, const s
     enum cli_exit exit = CLI_OK;
     enum status st = open_scan(session, walk, &options, &scan, &err);
     // Without --timeout, a scan that has begun outlasts an outage instead of starting over.
-    const uint32_t later_ms = args_has(&cli->args, "timeout") ? cli->timeout_ms : 0;
+    const uint32_t later_ms = cli->has_timeout ? cli->timeout_ms : 0;
     for (uint32_t ms = cli->timeout_ms; st == STATUS_OK && exit == CLI_OK; ms = later_ms) {
         const struct lc_row *row = NULL;
         lc_scan_set_page_timeout(scan, ms);

@@ -34,6 +34,9 @@ class CommandsTest(JobCase):
                 ("backup a --all --to /a --keep 1s", 2, "--keep must be"),
                 ("backup a --all --to /a --keep 84m", 2, "months or minutes"),
                 ("backup a --all --to /a --prefix p", 2, "does not apply to backup jobs"),
+                ("backup a --all --to /a --literal", 2, "--literal does not apply"),
+                ("backup a --all --to /a --tuples", 2, "--tuples does not apply"),
+                ("ledger a --keyspace shop --to /a --signing-key k --tuples", 2, "--tuples does not apply"),
                 ("ledger a --keyspace shop --to /a", 2, "needs --signing-key"),
                 (f"outbox a {hook}", 2, "needs --topic"),
                 ("feed a --keyspace shop --to https://example.com/a", 2, "needs --secret-file"),
@@ -184,10 +187,18 @@ class CommandsTest(JobCase):
         self.assertEqual(self.keys("/text"), {'["order"]'})
         self.assertEqual(len(children(runner.pid, "--full", "--", "feed send .*--timeout=25000ms")), 1)
 
+    def test_a_job_keeps_the_timeout_of_its_own_line_only(self):
+        feed = f"--keyspace shop --to {self.folder}/feed"
+        self.cli("--timeout 30s --tuples shell shop",
+                 stdin=f"job create backup backup --all --to /a\njob create feed plain {feed}\njob create feed short {feed} --timeout 9s\n")
+        self.assertEqual({name: (it.get("timeout_ms"), it.get("tuples")) for name, it in self.jobs().items()},
+                         {"backup": (None, None), "plain": (None, True), "short": (9000, True)})
+        self.assertIn("--timeout=9000ms", self.cli("job show short"))
+
     def test_newer_options_wait_for_the_cluster_version(self):
         self.start_at_version_13()
         create = f"job create feed feed --keyspace shop --to {self.receiver.url} --secret-file hook.secret"
-        for option in "--tuples", "--timeout=20s", "--header-file=headers", "--skip=0123456789abcdef":
+        for option in "--tuples", "--timeout=5s", "--any-region", "--header-file=headers", "--skip=0123456789abcdef":
             self.assertIn(f"{option.split('=')[0]} requires cluster version 14", self.cli(f"{create} {option}", 1))
         self.cli("shell shop", stdin=create)
 

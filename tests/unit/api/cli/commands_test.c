@@ -3,6 +3,7 @@
 #include "api/cli/commands.h"
 
 #include "api/cli/dispatch.h"
+#include "api/proto/job.h"
 #include "dataplane/base/mem.h"
 
 #include <regex.h>
@@ -242,12 +243,59 @@ static void test_completion_bash_completes(void **state) {
     mem_free(script);
 }
 
+static bool has_option(struct args_table table, const char *name) {
+    for (uint32_t i = 0; i < table.count; i++) {
+        if (strcmp(table.options[i].name, name) == 0) { return true; }
+    }
+    return false;
+}
+
+static bool has_job_field(uint32_t kind, const char *option) {
+    for (const struct proto_job_field *it = proto_job_fields; it->name != NULL; it++) {
+        if ((it->kinds >> kind & 1) != 0 && strcmp(it->option, option) == 0) { return true; }
+    }
+    return false;
+}
+
+// Goal: a job's command takes all of the job's options, and has no other unless it is listed here.
+static void test_commands_of_jobs_agree_with_their_fields(void **state) {
+    (void)state;
+    static const struct {
+        const struct cli_command *command;
+        const char *others;
+    } kinds[] = {
+        [LIGHTCONE__V1__JOB_KIND__JOB_KIND_BACKUP] = {&commands_backup_follow,
+                                                      "to|all|compress|check-interval"},
+        [LIGHTCONE__V1__JOB_KIND__JOB_KIND_LEDGER] = {&commands_ledger_follow, "to|once|no-create"},
+        [LIGHTCONE__V1__JOB_KIND__JOB_KIND_OUTBOX] = {&commands_outbox_send, "webhook|file|kafka"},
+        [LIGHTCONE__V1__JOB_KIND__JOB_KIND_FEED] = {&commands_feed_send,
+                                                    "webhook|file|kafka|prefix|literal|after"},
+    };
+    for (uint32_t kind = 1; kind < sizeof(kinds) / sizeof(kinds[0]); kind++) {
+        const struct args_table table = kinds[kind].command->options;
+        for (const struct proto_job_field *it = proto_job_fields; it->name != NULL; it++) {
+            if ((it->kinds >> kind & 1) != 0 && !it->is_withheld &&
+                !has_option(table, it->option) && !has_option(commands_globals, it->option)) {
+                fail_msg("the command of %s jobs lacks --%s", kinds[kind].command->noun,
+                         it->option);
+            }
+        }
+        for (uint32_t i = 0; i < table.count; i++) {
+            const char *name = table.options[i].name;
+            if (!has_job_field(kind, name) && !args_is_choice(kinds[kind].others, name)) {
+                fail_msg("%s jobs lack --%s", kinds[kind].command->noun, name);
+            }
+        }
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_commands_all_are_described),
         cmocka_unit_test(test_commands_durations_and_sizes_accept_units),
         cmocka_unit_test(test_commands_released_spellings_keep_their_meaning),
         cmocka_unit_test(test_commands_find_is_exact),
+        cmocka_unit_test(test_commands_of_jobs_agree_with_their_fields),
         cmocka_unit_test(test_help_of_every_command_fits_and_is_complete),
         cmocka_unit_test(test_completion_bash_completes),
     };
