@@ -123,6 +123,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "jobs_test",
+    data = VERSIONS,
+    tags = ["full"],
+)
+
+cluster_test(
     name = "outcomes_test",
     data = VERSIONS,
     tags = ["full"],
