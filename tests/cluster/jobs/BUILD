@@ -26,6 +26,7 @@ cluster_suite(
             "RunnersTest.test_a_slow_receiver_is_not_a_hang",
             "RunnersTest.test_slow_responses_are_not_hangs",
             "RunnersTest.test_slow_work_and_outages_are_not_hangs",
+            "RunnersTest.test_the_job_of_a_home_runs_at_any_home_and_moves_with_a_restore",
             "RunnersTest.test_waiting_for_a_thread_that_retries_is_not_a_hang",
             "RunnersTest.test_waiting_for_the_lock_of_a_ledger_is_not_a_hang",
         ],

@@ -236,6 +236,20 @@ class RunnersTest(JobCase):
         self.catch_up("all")
         takes(self.runner("--region", "any"), "second")
 
+    def test_the_job_of_a_home_runs_at_any_home_and_moves_with_a_restore(self):
+        self.cluster = self.enterContext(Cluster(3)).found()
+        self.node = self.cluster.nodes[0]
+        self.cli("keyspace create carts --everywhere --homes region1,region2")
+        self.cli(f"job create backup backup --keyspace carts@region2 --to {self.folder}/saved --interval 1s")
+        self.assertIn("only in region1,region2:", self.reaches("backup", "waiting")["problem"])
+        self.runner("--region", "region1")
+        self.catch_up("backup", keyspace="carts@region2")
+        self.cli("keyspace alter carts --name baskets")
+        self.cli(f"backup create baskets@region1 --to {self.folder}/once")
+        self.cli(f"backup restore {self.folder}/once --into baskets --replace")
+        self.catch_up("backup", keyspace="baskets@region2")
+        self.assertEqual(self.jobs()["backup"]["keyspace"], "baskets@region2")
+
     def test_runners_share_the_jobs(self):
         runners = {self.runner().pid for _ in range(2)}
         for number in range(6):
