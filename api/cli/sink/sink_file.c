@@ -1,27 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// JSON lines, appended under a lock and synced. The file is opened for each batch, so it may be
-// rotated. A line that a dead sender has left unfinished is cut off: its effect comes again.
-// The lock is released before the sync, so that a sender that freezes there holds up no other.
+// One JSON line per message or event. The file is opened for each batch, so it may be rotated.
 #include "api/cli/base/cli.h"
 #include "api/cli/base/json_text.h"
 #include "api/cli/base/key.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
-#include "api/cli/formats/output.h"
+#include "api/cli/sink/line_file.h"
 #include "api/cli/sink/sink.h"
 #include "dataplane/base/mem.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
-#include <unistd.h>
-
-enum { LINE_SIZE_MAX = 32 << 20 };
-#define MESSAGE_BEGIN SLICE_LITERAL("{\"topic\":")
-#define EVENT_BEGIN   SLICE_LITERAL("{\"kind\":")
 
 struct file {
     struct sink sink;  // first
@@ -62,61 +53,10 @@ static void start(struct sink *sink, struct parcel *parcel) {
     json_decref(object);
 }
 
-// --- Writing: these return false with errno ---
-
-static bool write_all(int fd, struct slice bytes) {
-    for (size_t at = 0; at < bytes.size;) {
-        const ssize_t count = write(fd, bytes.data + at, bytes.size - at);
-        if (count < 0) { return false; }
-        at += (size_t)count;
-    }
-    return true;
-}
-
-static bool may_begin_with(struct slice line, struct slice begin) {
-    return slice_has_prefix(line, begin) || slice_has_prefix(begin, line);
-}
-
-// A last line of another program is ended, not cut.
-static bool end_last_line(int fd, off_t size) {
-    char last = '\n';
-    if (size > 0 && pread(fd, &last, 1, size - 1) < 0) { return false; }
-    if (last == '\n') { return true; }
-    const size_t count = size < LINE_SIZE_MAX ? (size_t)size : LINE_SIZE_MAX;
-    char *tail = mem_alloc(count);
-    const bool whole = pread(fd, tail, count, size - (off_t)count) == (ssize_t)count;
-    size_t begin = count;
-    while (begin > 0 && tail[begin - 1] != '\n') {
-        begin--;
-    }
-    const struct slice line = slice_make(tail + begin, count - begin);
-    json_t *finished = json_loadb(tail + begin, line.size, JSON_ALLOW_NUL, NULL);
-    const bool torn = whole && finished == NULL &&
-                      (may_begin_with(line, MESSAGE_BEGIN) || may_begin_with(line, EVENT_BEGIN));
-    json_decref(finished);
-    mem_free(tail);
-    return torn ? ftruncate(fd, size - (off_t)line.size) == 0 : write_all(fd, SLICE_LITERAL("\n"));
-}
-
-// Returns 0, or the error.
-static int append(const struct file *self) {
-    const char *path = self->options.target;
-    const int fd = open(path, O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
-    if (fd < 0) { return errno; }
-    struct stat about;
-    const bool done = flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &about) == 0 &&
-                      (about.st_size > 0 || output_sync_folder(path)) &&
-                      end_last_line(fd, about.st_size) && write_all(fd, buf_slice(&self->lines)) &&
-                      flock(fd, LOCK_UN) == 0 && fdatasync(fd) == 0;
-    const int error = done ? 0 : errno;
-    (void)close(fd);
-    return error;
-}
-
 static void work(struct sink *sink) {
     struct file *self = (struct file *)sink;
     if (self->count == 0) { return; }
-    const int error = append(self);
+    const int error = line_file_append(self->options.target, buf_slice(&self->lines));
     const uint64_t waited_ms = (progress_now_ns() - self->parcels[0]->attempt.sent_ns) / 1000000;
     if (error == EWOULDBLOCK && waited_ms < self->options.timeout_ms) {
         wait_pause(SINK_WAIT_MS);
@@ -149,7 +89,7 @@ struct sink *sink_file(const struct sink_options *options, struct err *err) {
     self->sink = (struct sink){start, work, destroy, .takes_lines = true};
     self->options = *options;
     buf_init(&self->lines, TEXT_BUF_MAX);
-    const int error = append(self);
+    const int error = line_file_append(options->target, SLICE_EMPTY);
     if (error == 0 || error == EWOULDBLOCK) { return &self->sink; }
     (void)err_set(err, STATUS_IO, "--file: %s: %s", options->target, strerror(error));
     destroy(&self->sink);

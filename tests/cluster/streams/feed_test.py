@@ -336,7 +336,7 @@ class FeedTest(TopicCase):
         wait(lambda: resolved(lines(path)) >= last, 60, "the resolved timestamp")
         self.assertEqual(changes(lines(path)), [("put", "z", "v")])
 
-    def test_a_sender_that_freezes_in_a_sync_leaves_the_file_to_its_successor(self):
+    def test_a_frozen_sender_leaves_the_file_to_its_successor(self):
         path, disk = self.folder / "changes", SlowDisk()
         self.sink = ["--file", path]
         former = self.begin(LIGHTCONE_FENCE=1, **disk.preload({}))
@@ -346,6 +346,7 @@ class FeedTest(TopicCase):
         size = path.stat().st_size
         wait(lambda: path.stat().st_size > size, 60, "a line that waits for its sync")
         former.send_signal(signal.SIGSTOP)
+        fcntl.flock(self.enterContext(open(path)), fcntl.LOCK_SH)  # as a sender that froze before its sync
         last = self.write(b"z")
         self.send(LIGHTCONE_FENCE=2)
         wait(lambda: resolved(lines(path)) >= last, 60, "the successor")
@@ -356,7 +357,7 @@ class FeedTest(TopicCase):
         self.sink = ["--file", path]
         last = self.write(b"a")
         with open(path, "a+") as reader:
-            fcntl.flock(reader, fcntl.LOCK_SH)
+            fcntl.flock(reader, fcntl.LOCK_EX)
             self.says(self.begin(), "locked")
             fcntl.flock(reader, fcntl.LOCK_UN)
             wait(lambda: resolved(lines(path)) >= last, 60, "the resolved timestamp")

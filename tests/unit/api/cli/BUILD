@@ -55,6 +55,7 @@ lightcone_cc_test(
     "commands_test",
     "findings_test",
     "json_fields_test",
+    "line_file_test",
     "pipeline_test",
     "range_test",
     "s3_test",
