@@ -48,7 +48,8 @@ class Bucket(http.server.ThreadingHTTPServer):
         self.rejects_conditions = False  # as Backblaze B2 does
         self.matches_unquoted = False  # If-Match, as Ceph does
         self.sends_version_ids = False
-        self.versioning: str | None = ""  # its status; None denies the request for it
+        self.versioning: str | None = ""  # its status; None refuses the request for it
+        self.versioning_refusal = 403, "AccessDenied"
         self.region = "us-east-1"
         self.mutex = threading.Lock()
         # Runs on the request's own thread, after its signature was checked. It may block, or raise a Refusal.
@@ -165,7 +166,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 return self.delete_batch(body)
             if query == {"versioning": ""}:
                 if self.server.versioning is None:
-                    raise Refusal(403, "AccessDenied")
+                    raise Refusal(*self.server.versioning_refusal)
                 status = self.server.versioning and f"<Status>{self.server.versioning}</Status>"
                 return 200, f"<VersioningConfiguration>{status}</VersioningConfiguration>".encode(), {}
             return self.access(request, body) if key else self.list_page(query)

@@ -284,15 +284,16 @@ static enum status check_unused(struct bucket *self, struct err *err) {
 static enum status acquire(struct ledger_store *store, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     enum status st = self->has_probed ? STATUS_OK : probe(self, err);
+    if (st == STATUS_OK && self->role == LEDGER_ERASER) {
+        st = self->s3->keeps_versions(self->s3, &store->keeps_versions, err);
+    }
     if (st != STATUS_OK) { return st; }
     st = self->role == LEDGER_FOLLOWER ? await_erase(self, err) : await_follower(self, err);
     if (st == STATUS_OK && self->version[0] == '\0') { st = check_unused(self, err); }
     if (st != STATUS_OK) { return st; }
     self->no_turn.status = STATUS_OK;
     self->poll = wait_start(POLL_MS, 0);
-    st = save(self, "writing", json_true(), err);
-    store->keeps_versions = self->role == LEDGER_ERASER && self->s3->keeps_versions(self->s3);
-    return st;
+    return save(self, "writing", json_true(), err);
 }
 
 static void release(struct ledger_store *store) {

@@ -36,11 +36,14 @@ static enum status finish(struct erasure *self, bool force, struct err *err) {
                        "seal the delete; if the ledger is stopped permanently, use --force");
     }
     if (self->count == 0) {
-        const enum status st = self->writer->store->sync(self->writer->store, err);
-        return st != STATUS_OK ? st
-                               : err_set(err, STATUS_NOT_FOUND,
-                                         "the ledger has no record of this key: "
-                                         "it is already erased, or misspelled");
+        struct ledger_store *store = self->writer->store;
+        const enum status st = store->sync(store, err);
+        if (st != STATUS_OK) { return st; }
+        const char *versions = "; noncurrent versions under records/ may still hold its data";
+        return err_set(err, STATUS_NOT_FOUND,
+                       "the ledger has no record of this key: "
+                       "it is already erased, or misspelled%s",
+                       store->keeps_versions ? versions : "");
     }
     enum status st = json_array_size(self->indexes) > 0 ? add_record(self, err) : STATUS_OK;
     if (st == STATUS_OK) { st = ledger_writer_commit(self->writer, err); }

@@ -144,6 +144,17 @@ class BucketTest(MockCase):
             done = self.attempt(*self.erase, "--force")
             self.assertEqual((done.returncode, "noncurrent versions" in done.stderr), (int(fails), fails), done.stderr)
             self.check_erased()
+        self.refused("noncurrent versions", *self.erase, "--force")  # as after an interruption
+
+    # Regression: it succeeded, although suspended versioning keeps old versions and sends no version IDs.
+    def test_an_erasure_is_refused_if_the_versioning_is_unknown(self):
+        self.write({SECRET_KEY: SECRET_VALUE})
+        self.ledger(*self.follow)
+        self.bucket.versioning = None
+        self.refused("s3:GetBucketVersioning", *self.erase, "--force")
+        self.bucket.versioning_refusal = 501, "NotImplemented"
+        self.ledger(*self.erase, "--force")
+        self.check_erased()
 
     def test_a_replica_at_another_endpoint_is_a_copy(self):
         self.write({SECRET_KEY: SECRET_VALUE})

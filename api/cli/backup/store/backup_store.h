@@ -88,8 +88,9 @@ struct backup_store {
                           const char *version, struct err *err);
     // Does the same for "" as an upload, outside the memory budget.
     void (*upload_new)(struct backup_store *self, struct backup_path path, struct slice bytes);
-    // Returns whether the bucket may keep the data that `put_if` has replaced.
-    bool (*keeps_versions)(struct backup_store *self);
+    // Finds out whether the bucket may keep the data that `put_if` has replaced. Call it after an
+    // upload. It fails if that is unknown.
+    enum status (*keeps_versions)(struct backup_store *self, bool *out, struct err *err);
     const char *endpoint;
     // Appends the range to `out`; less of it only at the end of the file. NOT_FOUND.
     // NOT_SUPPORTED: the file is archived.

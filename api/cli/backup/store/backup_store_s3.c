@@ -247,18 +247,22 @@ static enum status put_if(struct backup_store *store, struct backup_path path, s
     return st == STATUS_NOT_FOUND ? STATUS_CONDITION_FAILED : st;
 }
 
-// Version IDs count only if the bucket does not answer: R2 sends them although it keeps no
-// versions, and suspended versioning keeps the earlier ones but may send none.
-static bool keeps_versions(struct backup_store *store) {
+// Version IDs count only if the bucket does not answer, since R2 sends them although it keeps no
+// versions. Their absence proves nothing: suspended versioning keeps the earlier versions.
+static enum status keeps_versions(struct backup_store *store, bool *out, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     text_add_string(begin_query(self), "versioning=");
     const struct s3_request request = {.method = "GET", .target = text_string(&self->target)};
-    const enum status st =
-        s3_client_call(self->client, &request, &self->response, &(struct err){0});
+    struct err cause = {0};
+    const enum status st = s3_client_call(self->client, &request, &self->response, &cause);
     const char *xml = text_string(&self->response);
-    return st == STATUS_OK && strstr(xml, "<VersioningConfiguration") != NULL
+    *out = st == STATUS_OK && strstr(xml, "<VersioningConfiguration") != NULL
                ? strstr(xml, "<Status>") != NULL
                : self->has_version_ids;
+    if (st == STATUS_OK || *out || s3_client_was_unsupported(self->client)) { return STATUS_OK; }
+    return err_set(err, st,
+                   "cannot tell whether the bucket keeps old versions (s3:GetBucketVersioning): %s",
+                   cause.message);
 }
 
 static enum status await_uploads(struct backup_store *store, size_t *pending, struct err *err) {
