@@ -524,6 +524,25 @@ class ScrubTest(MockCase):
             self.assertEqual(len(self.bucket.keys("MANIFEST")), 1, self.errors())
         self.assertRegex(self.errors(), "cannot read back the log.*AccessDenied")
 
+    def saved_until(self):
+        return int(self.ask("status $KS")["backups"][0]["saved_until"])
+
+    # Regression: it only warned, so no alert showed that a restore would fail.
+    def test_a_log_that_cannot_be_read_back_counts_as_lag(self):
+        self.follow("--check-interval 1s")
+        self.await_segments(2)
+        refused = self.refuse_reads(lambda key, refused: True, 403, "AccessDenied")
+        wait(lambda: "cannot read back the log" in self.errors(), 60, "the refusal")
+        self.await_segments(3)
+        stalled = self.saved_until()
+        self.assertEqual(stalled, int(refused[0].rpartition("/")[2][:16], 16))
+        self.await_segments(2)
+        self.assertEqual(self.saved_until(), stalled)
+        newest = int(max(self.bucket.keys(".log")).rpartition("/")[2][:16], 16)
+        self.bucket.before = lambda request: None
+        wait(lambda: self.saved_until() > newest, 60, "the end of the lag")
+        self.assertEqual(len(self.bucket.keys("MANIFEST")), 1)
+
     def test_the_reads_are_proportional_to_the_writes(self):
         reads = []
         self.bucket.before = lambda request: request.method == "GET" and request.key.endswith(".log") and reads.append(request.key)

@@ -195,7 +195,9 @@ static enum status finish(struct segment *self, struct err *err) {
     // An inherited status may occupy the slot that this follower needs. Its pin shows the lag.
     backup_alert_take_over(follow->session, follow->log->store, follow->recorder->cluster_id,
                            &follow->foreign_alerts);
-    backup_alert_follow(follow->session, follow->log->pin, follow->saved);
+    const uint64_t unreadable = follow->unreadable;
+    backup_alert_follow(follow->session, follow->log->pin,
+                        unreadable != 0 ? unreadable : follow->saved);
     if (!self->deleted) { backup_follow_report(follow); }
     home_warn_of_omitted(follow->cli, follow->keyspace, self->rows_with_others);
     return backup_follow_renew(follow, err);

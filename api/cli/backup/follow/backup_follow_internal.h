@@ -76,6 +76,7 @@ struct backup_follow {
     _Atomic uint64_t saved;        // the log continues from here
     _Atomic uint64_t restorable;   // `saved`, once the base backup is finished
     _Atomic uint64_t advanced_ns;  // when the watch or the log last made progress
+    _Atomic uint64_t unreadable;   // the alert counts the lag from here; 0 = from `saved`
     atomic_bool stopping;          // save what has been acknowledged, and stop
     bool stopped;                  // that is done
     uint64_t foreign_alerts;       // private: for backup_alert_take_over
@@ -104,7 +105,8 @@ NODISCARD enum status backup_follow_run(struct backup_follow *self, bool (*goes_
 struct backup_scrub {
     atomic_bool is_cancelled;
     struct backup_segment damaged;  // read-only: the last that was found; all zero = none
-    struct err err;                 // read-only: why the last run failed
+    uint64_t unreadable;  // read-only: where the store last refused to return the log; 0 = nowhere
+    struct err err;       // read-only: why the last run failed
     // Private.
     uint64_t read_until;
     uint64_t reread_until;
@@ -169,7 +171,8 @@ struct backup_follower {
     pthread_t renewer;  // renews the pin while it is backing up
     // The periodic check of the base backup and the log, on a thread of its own.
     struct backup_scrub scrub;
-    uint64_t check_ns;  // when the next is due
+    struct retry scrub_retry;  // reports a log that cannot be read back
+    uint64_t check_ns;         // when the next is due
     pthread_t checker;
     bool checking;
     atomic_bool checked;

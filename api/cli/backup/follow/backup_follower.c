@@ -12,6 +12,7 @@
 #include "api/cli/base/wait.h"
 #include "api/cli/session/retain.h"
 #include "api/client/epoch.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
 
@@ -19,6 +20,7 @@
 #include <string.h>
 
 enum { SEAL_US = 1000000, TICK_MS = 50 };
+#define RECHECK_NS UINT64_C(30000000000)  // so that a brief failure ends before the alert fires
 
 void backup_follower_init(struct backup_follower *self, struct backup_shared *shared, uint32_t id,
                           const char *name) {
@@ -33,6 +35,7 @@ void backup_follower_init(struct backup_follower *self, struct backup_shared *sh
     self->follow.interval_ns = args_number(&shared->cli->args, "interval") * 1000;
     self->follow.advanced_ns = progress_now_ns();
     self->retry = (struct retry){shared->cli, &self->follow.stopping, .prints_errors = true};
+    self->scrub_retry = self->retry;
     (void)snprintf(self->follow.keyspace, sizeof(self->follow.keyspace), "%s", name);
 }
 
@@ -232,6 +235,17 @@ static enum status pin_again(struct backup_follower *self, uint64_t *out_present
 
 // --- The periodic check
 
+static void report_scrub(struct backup_follower *self) {
+    struct err cause = self->scrub.err;
+    self->follow.unreadable = self->scrub.unreadable;
+    if (self->scrub.unreadable == 0) {
+        retry_succeed(&self->scrub_retry);
+        return;
+    }
+    err_wrap(&cause, "cannot read back the log of keyspace %s", self->follow.keyspace);
+    retry_fail(&self->scrub_retry, &cause);
+}
+
 // Listing a long log takes a while, in which the follower must keep writing it. Any doubt makes the
 // follower start another attempt, which decides.
 static void *check(void *ctx) {
@@ -247,12 +261,8 @@ static void *check(void *ctx) {
     self->is_sound =
         base != NULL && log.pin != 0 && probe_chain(&inventory, base, &err) == STATUS_OK;
     st = self->is_sound ? backup_scrub_run(&self->scrub, &log, base->timestamp) : STATUS_OK;
-    if (st == STATUS_CORRUPT) {
-        self->is_sound = false;
-    } else if (st != STATUS_OK) {
-        cli_warn_always(self->follow.cli, "warning: cannot read back the log of keyspace %s: %s",
-                        self->follow.keyspace, self->scrub.err.message);
-    }
+    if (st == STATUS_CORRUPT) { self->is_sound = false; }
+    report_scrub(self);
     backup_log_deinit(&log);
     backup_inventory_deinit(&inventory);
     runner_monitor_thread(false);
@@ -276,6 +286,9 @@ static bool is_base_sound(void *ctx) {
     if (self->checked) {
         end_check(self);
         if (!self->is_sound) { return false; }
+        if (self->follow.unreadable != 0) {
+            self->check_ns = min_u64(self->check_ns, now_ns + RECHECK_NS);
+        }
     }
     if (self->checking || now_ns + self->follow.interval_ns < self->check_ns) { return true; }
     self->check_ns = now_ns + self->shared->recorder.check_interval_ns;
@@ -485,6 +498,7 @@ enum status backup_follower_run(struct backup_follower *self) {
     if (st != STATUS_OK) { return st; }
     st = self->deleted_at != 0 ? complete_log(self) : keep_following(self);
     retry_deinit(&self->retry);
+    retry_deinit(&self->scrub_retry);
     backup_follow_deinit(&self->follow);
     backup_log_deinit(&self->log);
     self->store->close(self->store);

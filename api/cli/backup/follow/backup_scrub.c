@@ -19,6 +19,15 @@ static enum status read_segment(const struct backup_log *log, const struct backu
     return st == STATUS_OK || st == STATUS_UNAVAILABLE || log->store->refused ? st : STATUS_CORRUPT;
 }
 
+// A position that fails is tried again until it can be read. Damage ends the chain instead.
+static void note_result(struct backup_scrub *self, uint64_t position, enum status st) {
+    if (st == STATUS_CORRUPT || (st == STATUS_OK && position == self->unreadable)) {
+        self->unreadable = 0;
+    } else if (st != STATUS_OK && self->unreadable == 0) {
+        self->unreadable = position;
+    }
+}
+
 // Moves *position past the segments that are sound, and subtracts them from *budget.
 static enum status read_segments(struct backup_scrub *self, const struct backup_log *log,
                                  uint64_t *position, uint64_t until, uint64_t *budget) {
@@ -28,6 +37,7 @@ static enum status read_segments(struct backup_scrub *self, const struct backup_
         if (it == NULL) { break; }
         const enum status st = read_segment(log, it, &self->err);
         if (st == STATUS_CORRUPT) { self->damaged = *it; }
+        note_result(self, *position, st);
         if (st != STATUS_OK) { return st; }
         *position = it->to;
     }
@@ -36,6 +46,7 @@ static enum status read_segments(struct backup_scrub *self, const struct backup_
 
 enum status backup_scrub_run(struct backup_scrub *self, const struct backup_log *log,
                              uint64_t base) {
+    if (self->unreadable < base) { self->unreadable = 0; }
     self->read_until = max_u64(self->read_until, base);
     if (self->reread_until < base || self->reread_until >= self->rotation_end) {
         self->reread_until = base;
