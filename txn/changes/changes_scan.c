@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // The two ways to find positions in the store. Both run in jobs, and report in no useful order.
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "txn/changes/changes_internal.h"
 
 #include <string.h>
 
-enum { STEPS_BEFORE_SEEK = 8, STEP_SIZE = 512 };
+enum { STEPS_BEFORE_SEEK = 8, STEP_SIZE = 512, STEPS_PER_SEEK = 4, CREDIT_DIVISOR = 64 };
 
 void changes__scan_init(struct changes_scan *scan, struct changes *self, struct slice start,
                         struct slice end) {
@@ -105,6 +106,18 @@ enum status changes__scan_versions(struct changes_scan *scan, uint32_t steps) {
 
 // --- The index ---
 
+// Passes an entry of another range. Steps are cheaper than a seek while the buckets are small, so
+// each bucket earns a few. Once the credit is spent, the rest of the job seeks.
+static void skip(struct engine_cursor *cursor, struct slice target, uint32_t *credit) {
+    if (*credit > 0) {
+        (*credit)--;
+        engine_cursor_next(cursor);
+        return;
+    }
+    MARK("changes.index_seek");
+    engine_cursor_seek(cursor, target);
+}
+
 enum status changes__scan_index(struct changes_scan *scan, uint32_t keyspace, uint32_t steps,
                                 struct hlc_ts *last) {
     const struct slice start = bytes_slice(scan->start);
@@ -119,6 +132,7 @@ enum status changes__scan_index(struct changes_scan *scan, uint32_t keyspace, ui
     engine_cursor_seek(cursor, resumed ? buf_slice(&scan->last)
                                        : apply_index_bound(keyspace, bucket, start, low));
     enum status st = STATUS_OK;
+    uint32_t credit = steps / CREDIT_DIVISOR;
     for (uint32_t taken = 0;
          engine_cursor_valid(cursor) && slice_compare(engine_cursor_key(cursor), end) < 0;
          taken++) {
@@ -138,10 +152,13 @@ enum status changes__scan_index(struct changes_scan *scan, uint32_t keyspace, ui
             break;
         }
         taken += (uint32_t)entry.place.key.size / STEP_SIZE;
+        if (reached > bucket && credit > 0) {
+            credit = (uint32_t)min_u64(credit + STEPS_PER_SEEK, steps / CREDIT_DIVISOR);
+        }
         bucket = reached;
         const bool beyond = slice_compare(stop, entry.place.key) <= 0;
         if (beyond || slice_compare(entry.place.key, start) < 0) {
-            engine_cursor_seek(cursor, apply_index_bound(keyspace, bucket + beyond, start, low));
+            skip(cursor, apply_index_bound(keyspace, bucket + beyond, start, low), &credit);
             continue;
         }
         if (entry.expires ? scan->expiries : scan->writes) {

@@ -163,6 +163,40 @@ static void test_a_modest_range_does_not_pay_for_its_time_away(void **state) {
     assert_in_range(mark_count("changes.visit"), ROWS, ROWS + 10);
 }
 
+enum { AWAY_SECONDS = 40 };
+
+// Resumes a large range, after other ranges were written so many times in each second.
+static void resume_beside(uint32_t writes_per_second) {
+    const uint64_t checkpoint = watch_and_leave();
+    for (uint32_t second = 0; second < AWAY_SECONDS; second++) {
+        for (uint32_t i = 0; i < writes_per_second; i++) {
+            (void)put(i % 2 == 0 ? KEY("a") : KEY("k"), ".");
+        }
+        (void)put(KEY("d"), ".");
+        world_run(world, 1100);
+    }
+    const uint64_t last = put(KEY("d"), ".");
+    world_run(world, 50);
+    restart_with((struct changes_limits){1 << 20, FILLER_KEYS / 2, 1000, 30000000, 600000000});
+    open_range(1, checkpoint, KEY("b"), KEY("j"));
+    assert_int_equal(count_up_to(last), 5 + AWAY_SECONDS + 1);
+    assert_true(mark_count("changes.index_entry") > AWAY_SECONDS);
+}
+
+// Regression: each shard of a quiet keyspace took up to two seeks per second of the backlog.
+static void test_a_resume_steps_over_a_few_writes_of_other_ranges(void **state) {
+    (void)state;
+    resume_beside(2);
+    assert_int_equal(mark_count("changes.index_seek"), 0);
+}
+
+static void test_a_resume_seeks_past_many_writes_of_other_ranges(void **state) {
+    (void)state;
+    resume_beside(40);
+    assert_in_range(mark_count("changes.index_seek"), AWAY_SECONDS, UINT64_C(3) * AWAY_SECONDS);
+    assert_in_range(mark_count("changes.index_entry"), 0, UINT64_C(5) * AWAY_SECONDS);
+}
+
 // Regression: the replica forgot after 3 s that the watch had started at the beginning.
 static void test_a_watch_of_a_restored_keyspace_survives_a_pause(void **state) {
     (void)state;
@@ -719,6 +753,10 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_large_window_is_bounded_and_freed_by_a_job, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_modest_range_does_not_pay_for_its_time_away, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_resume_steps_over_a_few_writes_of_other_ranges,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_resume_seeks_past_many_writes_of_other_ranges, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_watch_of_a_restored_keyspace_survives_a_pause, setup,
                                         teardown),
