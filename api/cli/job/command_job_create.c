@@ -77,7 +77,10 @@ static enum status reserve(struct job_claim *claim, const Lightcone__V1__Job *jo
     job_claim_add_pin(claim, (struct job_pin){source->keyspace, feed_pin_id(name)});
     claim->position = old.at;
     st = job_claim_save(claim, err);
-    return st == STATUS_OK ? feed_reserve(source, name, job->created, job->spec->scan, err) : st;
+    if (st != STATUS_OK) { return st; }
+    const Lightcone__V1__JobSpec *spec = job->spec;
+    return feed_reserve(source, name, slice_make(spec->start.data, spec->start.len),
+                        slice_make(spec->end.data, spec->end.len), job->created, spec->scan, err);
 }
 
 // A feed job that does not share its position has a name of this form for it.
