@@ -31,10 +31,9 @@ struct feed {
     struct feed_position position;  // what is delivered
     struct feed_record record;
     struct wait next_save;
-    uint64_t saved;       // the position that the cluster has
-    uint64_t announced;   // the last resolved timestamp that was sent
-    uint64_t cluster_id;  // a hash
-    uint64_t progress;    // counts events
+    uint64_t saved;      // the position that the cluster has
+    uint64_t announced;  // the last resolved timestamp that was sent
+    uint64_t progress;   // counts events
     struct retry cluster;
     struct retry receiver;
     struct err err;  // that ends the command
@@ -86,8 +85,7 @@ static bool claim(struct feed *self) {
     self->record.follower.process = hash64(slice_make(random, sizeof(random)), 0) | 1;
     self->record.lease_ms = LEASE_MS;
     do {
-        st = feed_identify_cluster(self->cli->session, &self->cluster_id, &err);
-        if (st == STATUS_OK) { st = claim_when_free(self, &err); }
+        st = claim_when_free(self, &err);
     } while (retries(self, st, &err));
     if (st != STATUS_OK) { return false; }
     char time[TEXT_SIZE];
@@ -363,7 +361,7 @@ static enum cli_exit run(struct cli *cli) {
             hand_over(self);
         }
         if (self->err.status == STATUS_WRONG_CLUSTER && self->progress > 0 &&
-            feed_mark_reset(cli, self->cluster_id, how.keyspace, self->name)) {
+            feed_mark_reset(cli, &self->err, how.keyspace, self->name)) {
             (void)err_set(&self->err, STATUS_SNAPSHOT_TOO_OLD, FEED_RESET_TEXT);
         }
         interrupt_release();

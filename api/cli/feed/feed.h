@@ -20,9 +20,7 @@ NODISCARD enum status feed_reserve(const struct session *session, const char *na
                                    struct err *err);
 // Checks the syntax of the option --skip.
 NODISCARD enum cli_exit feed_check_skip(struct cli *cli);
-// Returns a hash of the cluster's ID.
-NODISCARD enum status feed_identify_cluster(const struct session *session, uint64_t *out,
-                                            struct err *err);
-// For whoever gets WRONG_CLUSTER. If a new session reaches the same cluster, then all nodes were
-// reset: it marks the feed, which then refuses to continue, and returns true.
-bool feed_mark_reset(struct cli *cli, uint64_t cluster, const char *keyspace, const char *name);
+// For whoever gets WRONG_CLUSTER. If its cause is a reset of all nodes, this marks the feed, which
+// then refuses to continue, and returns true.
+bool feed_mark_reset(struct cli *cli, const struct err *cause, const char *keyspace,
+                     const char *name);

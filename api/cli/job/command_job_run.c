@@ -32,7 +32,6 @@ struct slot {
 struct runner {
     struct cli *cli;
     const char *region;                          // empty = unknown
-    uint64_t cluster;                            // as feed_identify_cluster gives it
     const Lightcone__V1__JobListResponse *list;  // the last one, in the arena
     struct slot *slots;
     uint32_t held_count;
@@ -183,9 +182,7 @@ static enum status serve(struct runner *self, struct err *err) {
     for (const size_t mark = arena_mark(); !interrupt_came() && st == STATUS_OK;
          arena_release(mark, self->list)) {
         const Lightcone__V1__JobListResponse *list =
-            self->cluster != 0 || feed_identify_cluster(session, &self->cluster, err) == STATUS_OK
-                ? CALL(session, JobList, NULL, err, .reason = reason)
-                : NULL;
+            CALL(session, JobList, NULL, err, .reason = reason);
         match(self, list);
         if (list != NULL) {
             self->list = list;
@@ -206,11 +203,11 @@ static enum status serve(struct runner *self, struct err *err) {
 
 // Backups and ledgers have the epoch at their destination. A feed has only its pin, and its command
 // does not outlive the outage of a reset.
-static void mark_feeds(const struct runner *self) {
+static void mark_feeds(const struct runner *self, const struct err *cause) {
     for (size_t i = 0; self->list != NULL && i < self->list->n_jobs; i++) {
         const Lightcone__V1__Job *job = self->list->jobs[i];
         if (job->spec->kind != JOB_KIND(FEED)) { continue; }
-        (void)feed_mark_reset(self->cli, self->cluster, job->spec->keyspace, job_feed_name(job));
+        (void)feed_mark_reset(self->cli, cause, job->spec->keyspace, job_feed_name(job));
     }
 }
 
@@ -238,7 +235,7 @@ static enum cli_exit run(struct cli *cli) {
         ARENA_SCOPE;
         match(&self, &(Lightcone__V1__JobListResponse){0});
     }
-    if (st == STATUS_WRONG_CLUSTER) { mark_feeds(&self); }
+    if (st == STATUS_WRONG_CLUSTER) { mark_feeds(&self, &err); }
     interrupt_release();
     if (st == STATUS_PERMISSION_DENIED) { (void)err_set(&err, st, JOB_NEEDS_ADMIN); }
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
