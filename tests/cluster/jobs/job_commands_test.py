@@ -153,8 +153,9 @@ class CommandsTest(JobCase):
             request = pb.KeyspaceFenceRequest(keyspace_id=shop, restore=restore_id(staging), action=action, **more)
             return self.node.admin.KeyspaceFence(request, timeout=30)
 
-        def pin(number):
-            self.node.admin.ShardRetain(pb.ShardRetainRequest(keyspace_id=shop, pin=pb.Pin(id=number, owner="test"), ttl_ms=600000), timeout=30)
+        def follow(number):
+            request = pb.FollowerSetRequest(keyspace_id=shop, pin=pb.Pin(id=number, follower={}), ttl_ms=600000, claim=True)
+            return self.node.admin.FollowerSet.future(request, timeout=60)
 
         self.cli("keyspace create staging")
         shop, staging = (it["id"] for it in self.json("keyspace list")["keyspaces"])
@@ -163,8 +164,9 @@ class CommandsTest(JobCase):
         self.assertIn("being restored in place", self.cli(create, 1))
         fence(pb.FENCE_ACTION_FINISH, run=run)
         self.cli(create)
-        for number in range(1, 64):
-            pin(number)
+        for first in range(1, 1024, 33):
+            for call in [follow(number) for number in range(first, first + 33)]:
+                call.result()
         self.assertIn("the feed cannot start", self.cli(create.replace("feed feed", "feed extra"), 1))
         self.assertEqual(list(self.jobs()), ["feed"])
         self.runner()
