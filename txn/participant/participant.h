@@ -15,6 +15,7 @@
 #include "dataplane/replica/replica_table.h"
 #include "dataplane/shard/shard_map.h"
 #include "txn/apply/apply.h"
+#include "txn/command/command_retain.h"
 #include "txn/command/command_txn.h"
 #include "txn/dispatch/dispatch.h"
 #include "txn/heat/heat.h"
@@ -162,6 +163,12 @@ struct participant_lock_use {
 // Takes a verified commit that has just been opened.
 struct participant_lock_use participant_lock_use_of(struct command_commit_reader commit);
 
+// What the answer to a retention order depends on. A proposal may discard the payload.
+struct participant_retain {
+    enum command_retain_action action;
+    uint64_t id;
+};
+
 // One request executed on this node's replica. It ends at once, or the table of replicas holds it
 // (pending), or it waits for its turn (waiter.room) and is then executed again from the beginning,
 // or waits for a floor in the same way, or a job reads its rows.
@@ -177,6 +184,7 @@ struct participant_exec {
     struct txn_id proposed_txn;  // of a pending commit or prepare
     bool latched;                // what waiter.txn prepares is latched, while it is pending
     struct participant_lock_use lock;
+    struct participant_retain retain;
     struct shard_id shard;
     uint64_t epoch;        // of the descriptor that the gateway used
     struct slice payload;  // empty once it is gone: what was answered cannot be executed again

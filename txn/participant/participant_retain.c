@@ -10,8 +10,8 @@ static const char *explain_follower(enum status st) {
         [STATUS_INVALID_ARGUMENT] = "the follower with this ID has another range",
         [STATUS_FAILED_PRECONDITION] = "another process has taken over this follower",
         [STATUS_ALREADY_EXISTS] = "another process is running this follower",
-        [STATUS_RESOURCE_EXHAUSTED] = "the keyspace has reached its limit of 1,024 followers, or "
-                                      "of 256 KiB for their ranges; see `pin list`",
+        [STATUS_RESOURCE_EXHAUSTED] =
+            "the keyspace has no room for another follower; see `pin list`",
     };
     return texts[st];
 }
@@ -49,10 +49,7 @@ static struct command_space describe(struct participant_exec *self,
 }
 
 void participant__answer_space(struct participant_exec *self, struct command_response *out) {
-    struct command_retain order;
-    if (command_retain_decode(self->payload, &order) != STATUS_OK) {
-        order = (struct command_retain){.action = COMMAND_RETAIN_FRONTIER};  // it is a fence's
-    }
+    const struct command_retain order = {self->retain.action, .id = self->retain.id};
     const char *detail = explain(&order, out->status);
     if (detail != NULL) { out->detail = slice_from_string(detail); }
     if (out->status != STATUS_OK) { return; }
@@ -68,6 +65,7 @@ void participant__answer_space(struct participant_exec *self, struct command_res
 bool participant__exec_retain(struct participant_exec *self, struct replica *replica,
                               struct command_response *out) {
     if (command_is_fence_order(self->payload)) {
+        self->retain = (struct participant_retain){.action = COMMAND_RETAIN_FRONTIER};
         return participant__exec_fence(self, replica, out);
     }
     struct command_retain order;
@@ -75,6 +73,7 @@ bool participant__exec_retain(struct participant_exec *self, struct replica *rep
         participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the pin request");
         return true;
     }
+    self->retain = (struct participant_retain){order.action, order.id};
     if (order.action != COMMAND_RETAIN_LOOK && order.action != COMMAND_RETAIN_LOOK_AT_HOLD) {
         return participant__propose(self, replica, out);
     }

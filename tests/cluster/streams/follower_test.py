@@ -87,6 +87,11 @@ class FollowerTest(MergeCase):
         self.assertEqual(before[0], 0)
         self.assertGreater(before[1], 0)
 
+    def test_every_node_answers_for_the_first_shard(self):
+        for self.gateway in self.cluster.nodes:
+            self.assertEqual(self.set(1, claim=True).pin.id, 1)
+            self.assertEqual(self.set(1).pin.id, 1)
+
     def test_many_followers_leave_room_for_a_backup(self):
         for number in range(1, 201):
             self.set(number, claim=True)
