@@ -171,6 +171,7 @@ class BucketTest(MockCase):
         self.check_a_late_record_file()
 
     def test_the_runner_learns_the_pin_and_the_position(self):
+        cli("keyspace", "create", "lightcone-jobs", address=self.node.rpc)  # as a runner does
         with open(self.folder / "reports", "w") as reports:
             environment = {**os.environ, "LIGHTCONE_JOB_FD": "1"}
             subprocess.run(self.command(*self.follow), stdout=reports, env=environment, check=True)
