@@ -7,8 +7,6 @@
 #include "dataplane/base/tables.h"
 #include "txn/apply/apply_follower.h"
 
-#include <string.h>
-
 #define SECOND_NS UINT64_C(1000000000)
 #define ASK_NS    SECOND_NS
 #define CALL_NS   (10 * SECOND_NS)
@@ -57,14 +55,14 @@ static void ask(struct node_core *core, struct node_followed *self) {
     router_start(core->router, &self->call);
 }
 
-static struct node_followed *followed(struct node_core *core, struct slice key) {
+static struct node_followed *followed(struct node_core *core, uint32_t keyspace) {
     struct node_followed *it = core->retain.followed;
-    while (it != NULL && memcmp(it->key, key.data, sizeof(it->key)) != 0) {
+    while (it != NULL && shard_keyspace_of(slice_make(it->key, sizeof(it->key))) != keyspace) {
         it = it->next;
     }
     if (it != NULL) { return it; }
     it = mem_alloc(sizeof(*it));
-    memcpy(it->key, key.data, sizeof(it->key));
+    shard_keyspace_prefix(keyspace, it->key);
     buf_init(&it->payload, PAYLOAD_SIZE_MAX);
     LL_PREPEND(core->retain.followed, it);
     return it;
@@ -74,7 +72,7 @@ const struct command_hold *node_core__first_hold(struct node_core *self,
                                                  const struct shard_descriptor *shard) {
     const struct command_hold *own = &apply_held(self->apply, shard->id)->hold;
     if (own->is_exact || !command_hold_is_active(own)) { return NULL; }
-    struct node_followed *it = followed(self, bytes_slice(shard->start));
+    struct node_followed *it = followed(self, shard_keyspace_of(bytes_slice(shard->start)));
     // The first shard may have lost the claim in an unsafe recovery. A new entry is later than it.
     it->is_behind |= hlc_before(it->hold.as_of, own->as_of);
     if (it->call.id == 0 && env_now(self->config.env) >= it->asked_ns + ASK_NS) { ask(self, it); }

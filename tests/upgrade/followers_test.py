@@ -25,7 +25,8 @@ class FollowersTest(MergeCase):
         """Starts a runner, and a feed that is no job."""
         address = [program, "--address", self.cluster.addresses]
         return [self.spawn(*address, "job", "run", "--secrets", self.folder, stderr=None),
-                self.spawn(*address, "feed", "send", self.name, "manual", "--prefix", "z", "--file", self.folder / "manual", "--after", "now", stderr=None)]
+                self.spawn(*address, "feed", "send", self.name, "manual", "--prefix", "z", "--file", self.folder / "manual", "--after", "now",
+                           stderr=None)]
 
     def stop(self, processes):
         for process in processes:

@@ -175,7 +175,7 @@ enum status apply__pin_check(const struct command_held *held, const struct comma
     return STATUS_OK;
 }
 
-// A follower of release 0.5 cannot see the record that has replaced its pin. It must not start over.
+// A follower of release 0.5 cannot see the record that replaced its pin, and would start over.
 static enum status set_pin(struct command_held *held, const struct command_retain *order,
                            struct hlc_ts now) {
     if (command_followers_find(&held->followers, order->id) != NULL) {

@@ -13,11 +13,16 @@
 
 // Returns the id of the pin that holds the feed's position.
 uint64_t feed_pin_id(const char *name);
-// Gives a new feed the position `at`, which is not 0. With `scans`, it begins with the rows as of
-// then. Safe to retry. After a failure, the position may be stored.
+
+struct feed_start {
+    struct slice start;
+    struct slice end;
+    uint64_t at;  // not 0
+    bool scans;   // it begins with the rows as of then
+};
+// Gives a new feed its position. Safe to retry. After a failure, the position may be stored.
 NODISCARD enum status feed_reserve(const struct session *session, const char *name,
-                                   struct slice start, struct slice end, uint64_t at, bool scans,
-                                   struct err *err);
+                                   const struct feed_start *start, struct err *err);
 // Checks the syntax of the option --skip.
 NODISCARD enum cli_exit feed_check_skip(struct cli *cli);
 // For whoever gets WRONG_CLUSTER. If its cause is a reset of all nodes, this marks the feed, which

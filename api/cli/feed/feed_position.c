@@ -68,8 +68,8 @@ static void note_shard(void *ctx, const Lightcone__V1__ShardRetainResponse *shar
 static enum status load(const struct feed_record *self, struct stored *out, struct err *err) {
     const uint64_t fence = follower_fence();
     *out = (struct stored){.id = self->follower.id};
-    const enum status st =
-        retain_find(self->follower.session, out->id, false, note_shard, out, err);
+    const enum status st = retain_find(self->follower.session,
+                                       (struct retain_query){out->id, false}, note_shard, out, err);
     if (st != STATUS_OK || fence == 0 || fence >= out->fence) { return st; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "another sender has taken over: its fence is %" PRIu64
@@ -225,11 +225,12 @@ enum status feed__advance(struct feed_record *self, const struct feed_position *
     return STATUS_OK;
 }
 
-enum status feed_reserve(const struct session *session, const char *name, struct slice start,
-                         struct slice end, uint64_t at, bool scans, struct err *err) {
+enum status feed_reserve(const struct session *session, const char *name,
+                         const struct feed_start *start, struct err *err) {
     struct feed_record record;
-    struct feed_position position = {scans ? FEED_SCANNING : FEED_STREAMING, .at = at};
-    feed__record_init(&record, session, name, start, end);
+    struct feed_position position = {start->scans ? FEED_SCANNING : FEED_STREAMING,
+                                     .at = start->at};
+    feed__record_init(&record, session, name, start->start, start->end);
     return feed__claim(&record, &position, err);
 }
 
@@ -256,7 +257,8 @@ enum status feed__store_reset(const struct session *session, const char *name, s
     struct feed_record record;
     buf_init(&found.range.start, TEXT_BUF_MAX);
     buf_init(&found.range.end, TEXT_BUF_MAX);
-    enum status st = retain_find(session, found.stored.id, false, note_range, &found, err);
+    enum status st = retain_find(session, (struct retain_query){found.stored.id, false}, note_range,
+                                 &found, err);
     if (st == STATUS_OK && found.stored.position.phase != FEED_MISSING) {
         feed__record_init(&record, session, name, buf_slice(&found.range.start),
                           buf_slice(&found.range.end));

@@ -79,8 +79,10 @@ static enum status reserve(struct job_claim *claim, const Lightcone__V1__Job *jo
     st = job_claim_save(claim, err);
     if (st != STATUS_OK) { return st; }
     const Lightcone__V1__JobSpec *spec = job->spec;
-    return feed_reserve(source, name, slice_make(spec->start.data, spec->start.len),
-                        slice_make(spec->end.data, spec->end.len), job->created, spec->scan, err);
+    const struct feed_start start = {slice_make(spec->start.data, spec->start.len),
+                                     slice_make(spec->end.data, spec->end.len), job->created,
+                                     spec->scan};
+    return feed_reserve(source, name, &start, err);
 }
 
 // A feed job that does not share its position has a name of this form for it.

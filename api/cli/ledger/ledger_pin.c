@@ -85,10 +85,12 @@ static enum status ask_all(const struct session *session, uint32_t last, struct 
 enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer, bool starts,
                              bool *out_is_gone, struct err *err) {
     struct newest newest = {ledger_pin_id(writer->key), .writer = writer};
-    enum status st = retain_find(cli->session, newest.id, false, note_newest, &newest, err);
+    enum status st = retain_find(cli->session, (struct retain_query){newest.id, false}, note_newest,
+                                 &newest, err);
     if (st == STATUS_OK && !starts && (newest.has_gap || !newest.is_pinned)) {
         newest.has_gap = newest.is_pinned = false;
-        st = retain_find(cli->session, newest.id, true, note_newest, &newest, err);
+        st = retain_find(cli->session, (struct retain_query){newest.id, true}, note_newest, &newest,
+                         err);
     }
     if (st == STATUS_OK && starts) {
         st = ask_all(cli->session, writer->source.keyspace_id, &newest, err);

@@ -62,8 +62,8 @@ static enum status set_pins(const struct follower_record *self,
 // --- The record
 
 static enum status set_record(const struct follower_record *self,
-                              const struct follower_position *position, bool claims,
-                              retain_visit_fn visit, void *ctx, struct err *err) {
+                              const struct follower_position *position, retain_visit_fn visit,
+                              void *ctx, struct err *err) {
     ARENA_SCOPE;
     Lightcone__V1__Follower follower = LIGHTCONE__V1__FOLLOWER__INIT;
     follower.start = binary(self->start);
@@ -76,7 +76,7 @@ static enum status set_record(const struct follower_record *self,
     request.keyspace_id = self->session->keyspace;
     request.pin = &pin;
     request.ttl_ms = FOLLOWER_TTL_MS;
-    request.claim = claims;
+    request.claim = !self->is_claimed;
     request.resume = position->resumes;
     request.until_min = position->until_min;
     request.process = self->process;
@@ -95,24 +95,18 @@ static enum status set_record(const struct follower_record *self,
     return STATUS_OK;
 }
 
-static enum status set(struct follower_record *self, const struct follower_position *position,
-                       bool claims, retain_visit_fn visit, void *ctx, struct err *err) {
-    const bool had_record = self->is_claimed;
-    const enum status st = set_record(self, position, claims, visit, ctx, err);
-    if (st != STATUS_NOT_SUPPORTED) {
-        self->is_claimed = st == STATUS_OK || !claims;
-        return st;
-    }
-    return had_record ? err_set(err, STATUS_UNAVAILABLE, "a node has yet to learn of the upgrade")
-                      : set_pins(self, position, visit, ctx, err);
+enum status follower_save(struct follower_record *self, const struct follower_position *position,
+                          retain_visit_fn visit, void *ctx, struct err *err) {
+    const enum status st = set_record(self, position, visit, ctx, err);
+    if (st == STATUS_OK) { self->is_claimed = self->has_record = true; }
+    if (st != STATUS_NOT_SUPPORTED) { return st; }
+    return self->has_record
+               ? err_set(err, STATUS_UNAVAILABLE, "a node has yet to learn of the upgrade")
+               : set_pins(self, position, visit, ctx, err);
 }
 
 enum status follower_claim(struct follower_record *self, const struct follower_position *position,
                            retain_visit_fn visit, void *ctx, struct err *err) {
-    return set(self, position, true, visit, ctx, err);
-}
-
-enum status follower_save(struct follower_record *self, const struct follower_position *position,
-                          retain_visit_fn visit, void *ctx, struct err *err) {
-    return set(self, position, !self->is_claimed, visit, ctx, err);
+    self->is_claimed = false;
+    return follower_save(self, position, visit, ctx, err);
 }

@@ -2,7 +2,7 @@
 // follower.h - claims and saves the record of a continuous backup, a ledger or a feed.
 // Invariants: the cluster keeps the history after a saved position for FOLLOWER_TTL_MS. A process
 //             with a lower LIGHTCONE_FENCE than the record's cannot change it.
-// Ownership:  everything is borrowed. A visit only borrows its response. retain_find reads a record.
+// Ownership:  everything is borrowed. A visit only borrows its response.
 // Thread:     any, one call at a time.
 // See:        docs/internals/protocols/followers.md; tests/cluster/streams/follower_test.py
 #pragma once
@@ -22,6 +22,7 @@ struct follower_record {
     uint64_t process;  // as in FollowerSetRequest
     // Read-only. It stays false below cluster version 14, where a pin on each shard stands in.
     atomic_bool is_claimed;
+    atomic_bool has_record;  // private: a claim has succeeded
 };
 
 // The fields are those of FollowerSetRequest.

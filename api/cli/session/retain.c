@@ -56,16 +56,16 @@ enum status retain_walk(const struct session *session, Lightcone__V1__ShardRetai
     return fan_out(&walked, walk_range, &(struct walk){session, request, visit, ctx}, err);
 }
 
-enum status retain_find(const struct session *session, uint64_t id, bool is_current,
+enum status retain_find(const struct session *session, struct retain_query query,
                         retain_visit_fn visit, void *ctx, struct err *err) {
     ARENA_SCOPE;
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     request.keyspace_id = session->keyspace;
-    request.release = is_current ? id ^ 2 : 0;  // an unused id
+    request.release = query.is_current ? query.id ^ 2 : 0;  // an unused id
     const Lightcone__V1__ShardRetainResponse *first = ask_shard(session, &request, err);
     if (first == NULL) { return err->status; }
     for (size_t i = 0; i < first->n_pins; i++) {
-        if (first->pins[i]->id == id && first->pins[i]->follower != NULL) {
+        if (first->pins[i]->id == query.id && first->pins[i]->follower != NULL) {
             visit(ctx, first);
             return STATUS_OK;
         }
@@ -94,11 +94,12 @@ static void look_for_pin(void *ctx, const Lightcone__V1__ShardRetainResponse *sh
 enum status retain_check_pin(const struct session *session, struct retain_pin_state pin,
                              struct err *err) {
     struct pin_search search = {.wanted = pin};
-    enum status st = retain_find(session, pin.id, false, look_for_pin, &search, err);
+    enum status st =
+        retain_find(session, (struct retain_query){pin.id, false}, look_for_pin, &search, err);
     if (pin.skips_unavailable && retry_is_transient(st)) { st = STATUS_OK; }
     if (st == STATUS_OK && search.is_lost) {
         search.is_lost = false;
-        st = retain_find(session, pin.id, true, look_for_pin, &search, err);
+        st = retain_find(session, (struct retain_query){pin.id, true}, look_for_pin, &search, err);
     }
     if (st != STATUS_OK || !search.is_lost) { return st; }
     return err_set(err, STATUS_SNAPSHOT_TOO_OLD, RETAIN_PIN_LOST);

@@ -14,9 +14,14 @@ typedef void (*retain_visit_fn)(void *ctx, const Lightcone__V1__ShardRetainRespo
 NODISCARD enum status retain_walk(const struct session *session,
                                   Lightcone__V1__ShardRetainRequest request, retain_visit_fn visit,
                                   void *ctx, struct err *err);
+
+struct retain_query {
+    uint64_t id;
+    bool is_current;  // no deposed leader can answer, but it costs log entries
+};
 // Visits the first shard of the session's keyspace if it has a follower's record with this id, and
-// otherwise all shards. With `is_current`, no deposed leader can answer, but it costs log entries.
-NODISCARD enum status retain_find(const struct session *session, uint64_t id, bool is_current,
+// otherwise all shards.
+NODISCARD enum status retain_find(const struct session *session, struct retain_query query,
                                   retain_visit_fn visit, void *ctx, struct err *err);
 
 // The journal is complete only if the pin was never lost, so every renewal passes `until_min`. It
@@ -31,8 +36,9 @@ struct retain_pin_state {
 // SNAPSHOT_TOO_OLD: a shard has no such pin.
 NODISCARD enum status retain_check_pin(const struct session *session, struct retain_pin_state pin,
                                        struct err *err);
-#define RETAIN_PIN_LOST \
-    "the backup's pin has expired, was released, or was lost in an unsafe recovery or a reset of the nodes"
+#define RETAIN_PIN_LOST                                                              \
+    "the backup's pin has expired, was released, or was lost in an unsafe recovery " \
+    "or a reset of the nodes"
 
 // A visitor that raises the uint64_t at ctx to the timestamp of each answer.
 void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard);
