@@ -72,6 +72,7 @@ const struct command_hold *node_core__first_hold(struct node_core *self,
                                                  const struct shard_descriptor *shard) {
     const struct command_hold *own = &apply_held(self->apply, shard->id)->hold;
     if (own->is_exact || !command_hold_is_active(own)) { return NULL; }
+    ASSERT(shard->start != NULL);
     struct node_followed *it = followed(self, shard_keyspace_of(bytes_slice(shard->start)));
     // The first shard may have lost the claim in an unsafe recovery. A new entry is later than it.
     it->is_behind |= hlc_before(it->hold.as_of, own->as_of);
