@@ -2,7 +2,6 @@
 // Each answer names the key at which the next shard begins, so a split cannot hide a shard.
 #include "api/cli/session/retain.h"
 
-#include "api/cli/base/retry.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/session/call.h"
@@ -20,15 +19,16 @@ struct walk {
     void *ctx;
 };
 
+static bool is_unavailable(enum status st) {
+    return st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED;
+}
+
 static const Lightcone__V1__ShardRetainResponse *ask_shard(
     const struct session *session, const Lightcone__V1__ShardRetainRequest *request,
     struct err *err) {
     for (int attempt = 1;; attempt++) {
         const Lightcone__V1__ShardRetainResponse *shard = CALL(session, ShardRetain, request, err);
-        if (attempt == ATTEMPTS ||
-            (err->status != STATUS_UNAVAILABLE && err->status != STATUS_DEADLINE_EXCEEDED)) {
-            return shard;
-        }
+        if (attempt == ATTEMPTS || !is_unavailable(err->status)) { return shard; }
         session_note_retry(session, err);
     }
 }
@@ -96,7 +96,7 @@ enum status retain_check_pin(const struct session *session, struct retain_pin_st
     struct pin_search search = {.wanted = pin};
     enum status st =
         retain_find(session, (struct retain_query){pin.id, false}, look_for_pin, &search, err);
-    if (pin.skips_unavailable && retry_is_transient(st)) { st = STATUS_OK; }
+    if (pin.skips_unavailable && is_unavailable(st)) { st = STATUS_OK; }
     if (st == STATUS_OK && search.is_lost) {
         search.is_lost = false;
         st = retain_find(session, (struct retain_query){pin.id, true}, look_for_pin, &search, err);
