@@ -30,14 +30,9 @@ static enum status commit_nothing(struct expiry *self, struct slice key, struct 
     struct lc_reply reply;
     self->asked_ns = progress_now_ns();
     const enum status st = lc_commit_wait(self->session->client, &commit, self->timeout_ms, &reply);
-    if (st != STATUS_OK) {
-        (void)err_set(err, st, "%.*s", (int)reply.result.message.size,
-                      (const char *)reply.result.message.data);
-    }
     self->answered_ns = progress_now_ns();
     self->timestamp = reply.result.timestamp;
-    lc_reply_free(&reply);
-    return st;
+    return session_end_reply(&reply, st, "", err);
 }
 
 static enum status read_time(struct expiry *self, struct slice key, struct err *err) {

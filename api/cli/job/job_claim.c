@@ -16,15 +16,6 @@ static struct slice key_of(const struct job_claim *self, const char *prefix) {
     return slice_from_string(key);
 }
 
-static enum status finish(struct lc_reply *reply, enum status st, struct err *err) {
-    if (st != STATUS_OK) {
-        (void)err_set(err, st, "keyspace " SHARD_JOBS_KEYSPACE ": %.*s",
-                      (int)reply->result.message.size, (const char *)reply->result.message.data);
-    }
-    lc_reply_free(reply);
-    return st;
-}
-
 static enum status open_keyspace(struct session *session, struct err *err) {
     enum status st = lc_keyspace(session->client, SHARD_JOBS_KEYSPACE, &session->keyspace, err);
     if (st != STATUS_NOT_FOUND) { return st; }
@@ -60,7 +51,7 @@ static enum status load(struct job_claim *self, struct err *err) {
     if (st == STATUS_OK) {
         take_rows(self, reply.result.rows[0].value, reply.result.rows[1].value);
     }
-    return finish(&reply, st, err);
+    return session_end_reply(&reply, st, "keyspace " SHARD_JOBS_KEYSPACE ": ", err);
 }
 
 enum status job_claim_take(struct job_claim *self, uint64_t wait_ms, struct err *err) {
@@ -106,8 +97,9 @@ static enum status commit(const struct job_claim *self, const struct lc_mutation
                                       .condition_count = 1, .mutations = mutations,
                                       .mutation_count = count};
     struct lc_reply reply;
-    return finish(&reply, lc_commit_wait(self->session.client, &request, SAVE_TIMEOUT_MS, &reply),
-                  err);
+    return session_end_reply(
+        &reply, lc_commit_wait(self->session.client, &request, SAVE_TIMEOUT_MS, &reply),
+        "keyspace " SHARD_JOBS_KEYSPACE ": ", err);
 }
 
 enum status job_claim_save(struct job_claim *self, struct err *err) {

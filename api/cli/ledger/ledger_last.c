@@ -17,15 +17,6 @@ static struct slice key_of(const struct ledger_key *key) {
     return slice_from_string(arena_format("ledger/%s", id));
 }
 
-static enum status finish(struct lc_reply *reply, enum status st, struct err *err) {
-    if (st != STATUS_OK) {
-        (void)err_set(err, st, "keyspace " SHARD_JOBS_KEYSPACE ": %.*s",
-                      (int)reply->result.message.size, (const char *)reply->result.message.data);
-    }
-    lc_reply_free(reply);
-    return st;
-}
-
 // A stale list is enough, so a ledger can start while the catalog is unavailable.
 static enum status load(const struct session *session, const struct ledger_key *key,
                         struct ledger_checkpoint *out, struct err *err) {
@@ -44,7 +35,7 @@ static enum status load(const struct session *session, const struct ledger_key *
         out->count = codec_load_u64(row);
         memcpy(out->root.bytes, row + sizeof(uint64_t), LEDGER_HASH_SIZE);
     }
-    return finish(&reply, st, err);
+    return session_end_reply(&reply, st, "keyspace " SHARD_JOBS_KEYSPACE ": ", err);
 }
 
 enum status ledger_last_check(const struct session *session, const struct ledger_writer *writer,
@@ -73,5 +64,6 @@ enum status ledger_last_save(const struct session *session, const struct ledger_
     const enum status st = lc_keyspace(session->client, SHARD_JOBS_KEYSPACE, &commit.keyspace, err);
     if (st != STATUS_OK) { return st; }
     struct lc_reply reply;
-    return finish(&reply, lc_commit_wait(session->client, &commit, 0, &reply), err);
+    return session_end_reply(&reply, lc_commit_wait(session->client, &commit, 0, &reply),
+                             "keyspace " SHARD_JOBS_KEYSPACE ": ", err);
 }

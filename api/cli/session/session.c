@@ -214,6 +214,16 @@ void session_end(struct cli *cli) {
     cli->session = NULL;
 }
 
+enum status session_end_reply(struct lc_reply *reply, enum status st, const char *prefix,
+                              struct err *err) {
+    if (st != STATUS_OK) {
+        (void)err_set(err, st, "%s%.*s", prefix, (int)reply->result.message.size,
+                      (const char *)reply->result.message.data);
+    }
+    lc_reply_free(reply);
+    return st;
+}
+
 void session_note_retry(const struct session *self, const struct err *cause) {
     struct session_notice *notice = self->notice;
     if (notice == NULL || atomic_exchange(&notice->shown, true)) { return; }

@@ -83,6 +83,10 @@ void session_close(struct session *self);
 // Prints the session's notice, once. The workers of a fan-out may call it.
 void session_note_retry(const struct session *self, const struct err *cause);
 
+// Frees the reply and returns `st`. After a failure, the error is `prefix` and the reply's message.
+enum status session_end_reply(struct lc_reply *reply, enum status st, const char *prefix,
+                              struct err *err);
+
 // Reports a failed direct call, with the hint that fits it.
 enum cli_exit session_try_failed(struct cli *cli, const struct err *err);
 

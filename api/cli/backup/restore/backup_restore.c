@@ -378,12 +378,7 @@ static enum status ask_time(struct restoring *self) {
     const struct lc_read read = {self->session.keyspace, &self->row.key, .key_count = 1};
     struct lc_reply reply;
     const enum status st = lc_read_wait(self->session.client, &read, RETRY_MS, &reply);
-    if (st != STATUS_OK) {
-        (void)err_set(&self->err, st, "%.*s", (int)reply.result.message.size,
-                      (const char *)reply.result.message.data);
-    }
-    lc_reply_free(&reply);
-    return st;
+    return session_end_reply(&reply, st, "", &self->err);
 }
 
 // Moves the source from its beginning to the first row that the keyspace should have and has not.

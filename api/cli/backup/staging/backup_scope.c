@@ -175,15 +175,6 @@ struct backup_source *backup_scope_records(const struct backup_scope *self,
 
 // --- The progress row
 
-static enum status take_reply(enum status st, struct lc_reply *reply, struct err *err) {
-    if (st != STATUS_OK) {
-        (void)err_set(err, st, "%.*s", (int)reply->result.message.size,
-                      (const char *)reply->result.message.data);
-    }
-    lc_reply_free(reply);
-    return st;
-}
-
 enum status backup_scope_get(const struct session *session, struct slice key, struct buf *out,
                              struct err *err) {
     const struct lc_read read = {session->keyspace, &key, .key_count = 1};
@@ -192,7 +183,7 @@ enum status backup_scope_get(const struct session *session, struct slice key, st
     enum status st = lc_read_wait(session->client, &read, BACKUP_RETRY_MS, &reply);
     const bool found = st == STATUS_OK && reply.result.row_count == 1 && reply.result.rows[0].found;
     if (found && out != NULL) { text_add(out, reply.result.rows[0].value); }
-    st = take_reply(st, &reply, err);
+    st = session_end_reply(&reply, st, "", err);
     return st == STATUS_OK && !found ? STATUS_NOT_FOUND : st;
 }
 
@@ -233,8 +224,8 @@ static enum status commit(const struct session *staging, struct lc_mutation muta
     const struct lc_commit request = {staging->keyspace, .mutations = &mutation,
                                       .mutation_count = 1};
     struct lc_reply reply;
-    return take_reply(lc_commit_wait(staging->client, &request, BACKUP_RETRY_MS, &reply), &reply,
-                      err);
+    const enum status st = lc_commit_wait(staging->client, &request, BACKUP_RETRY_MS, &reply);
+    return session_end_reply(&reply, st, "", err);
 }
 
 enum status backup_progress_write(const struct session *staging,
