@@ -4,14 +4,7 @@
 #include "dataplane/base/assert.h"
 #include "txn/command/command_retain.h"
 
-#include <string.h>
-
-static ProtobufCBinaryData copy_bytes(struct admin_call *call, struct slice bytes) {
-    uint8_t *copy = admin__alloc(call, bytes.size + 1);
-    if (bytes.size > 0) { memcpy(copy, bytes.data, bytes.size); }
-    copy[bytes.size] = '\0';
-    return (ProtobufCBinaryData){bytes.size, copy};
-}
+#include <stdio.h>
 
 static Lightcone__V1__Pin *pin_of(struct admin_call *call, const struct command_follower *record) {
     Lightcone__V1__Pin *pin = ADMIN_NEW(call, pin);
@@ -19,12 +12,15 @@ static Lightcone__V1__Pin *pin_of(struct admin_call *call, const struct command_
     pin->at = record->at.v;
     pin->until = record->until.v;
     pin->effects = record->effects;
-    pin->owner = (char *)copy_bytes(call, record->owner).data;
+    char owner[COMMAND_PIN_OWNER_SIZE];
+    (void)snprintf(owner, sizeof(owner), "%.*s", (int)record->owner.size,
+                   (const char *)record->owner.data);
+    pin->owner = admin__text(call, owner);
     pin->follower = ADMIN_NEW(call, follower);
-    pin->follower->start = copy_bytes(call, record->start);
-    pin->follower->end = copy_bytes(call, record->end);
+    pin->follower->start = admin__bytes(call, record->start);
+    pin->follower->end = admin__bytes(call, record->end);
     pin->follower->fence = record->fence;
-    pin->follower->state = copy_bytes(call, record->state);
+    pin->follower->state = admin__bytes(call, record->state);
     return pin;
 }
 

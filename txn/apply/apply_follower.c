@@ -23,16 +23,16 @@ static struct slice key_of(const struct apply_shard *shard, uint64_t id, uint8_t
 }
 
 static void store(struct apply *self, const struct apply_shard *shard,
-                  const struct command_follower *follower) {
+                  const struct command_followers_item *item) {
     uint8_t key[KEY_SIZE];
     struct buf value;
     struct codec_writer w;
     buf_init(&value, VALUE_SIZE_MAX);
     codec_writer_init(&w, &value);
     codec_put_u8(&w, APPLY_LOCAL_FORMAT);
-    command_follower_encode(&w, follower);
+    codec_put_raw(&w, bytes_slice(item->encoded));
     if (w.status != STATUS_OK) { FATAL("out of memory for the record of a follower"); }
-    engine_put(self->batch, ENGINE_LOCAL, key_of(shard, follower->id, key), buf_slice(&value));
+    engine_put(self->batch, ENGINE_LOCAL, key_of(shard, item->follower.id, key), buf_slice(&value));
     buf_deinit(&value);
 }
 
@@ -45,7 +45,7 @@ static void erase(struct apply *self, struct apply_shard *shard, uint32_t positi
 
 void apply__followers_store(struct apply *self, const struct apply_shard *shard) {
     for (uint32_t i = 0; i < shard->held.followers.count; i++) {
-        store(self, shard, &shard->held.followers.items[i].follower);
+        store(self, shard, &shard->held.followers.items[i]);
     }
 }
 
@@ -195,7 +195,7 @@ enum status apply__follower_set(struct apply *self, struct apply_shard *shard,
         }
     }
     if (next.at.v != 0 && hlc_before(next.at, held->gc)) { return STATUS_SNAPSHOT_TOO_OLD; }
-    store(self, shard, &command_followers_put(&held->followers, &next)->follower);
+    store(self, shard, command_followers_put(&held->followers, &next));
     derive_hold(held, now);
     return STATUS_OK;
 }

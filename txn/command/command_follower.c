@@ -8,16 +8,11 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard.h"
+#include "txn/command/command_internal.h"
 
 #include <string.h>
 
 enum { ENCODED_SIZE_MAX = 3 * SHARD_KEY_SIZE_MAX };
-
-static bool get_bool(struct codec_reader *r) {
-    const uint8_t value = codec_get_u8(r);
-    if (value > 1) { codec_fail(r); }
-    return value == 1;
-}
 
 void command_follower_encode(struct codec_writer *w, const struct command_follower *self) {
     codec_put_u64(w, self->id);
@@ -40,7 +35,7 @@ void command_follower_decode(struct codec_reader *r, struct command_follower *ou
     out->fence = codec_get_varint(r);
     out->process = codec_get_varint(r);
     out->leased_until.v = codec_get_varint(r);
-    out->effects = get_bool(r);
+    out->effects = command__get_bool(r);
     out->owner = codec_get_slice(r, COMMAND_FOLLOWER_OWNER_SIZE_MAX);
     out->start = codec_get_slice(r, SHARD_KEY_SIZE_MAX);
     out->end = codec_get_slice(r, SHARD_KEY_SIZE_MAX);
@@ -141,6 +136,6 @@ void command_hold_decode(struct codec_reader *r, struct command_hold *out) {
     out->as_of.v = codec_get_u64(r);
     out->at.v = codec_get_u64(r);
     out->journal.v = codec_get_u64(r);
-    out->is_exact = get_bool(r);
+    out->is_exact = command__get_bool(r);
     if (out->as_of.v == 0) { codec_fail(r); }
 }

@@ -57,7 +57,7 @@ void command_retain_encode(struct codec_writer *w, const struct command_retain *
 static void get_follower(struct codec_reader *r, struct command_retain *out) {
     command_follower_decode(r, &out->follower);
     out->lease_us = codec_get_varint(r);
-    out->resumes = command__get_enum(r, 0, 2) != 0;
+    out->resumes = command__get_bool(r);
     if (out->follower.id != out->id || !hlc_equal(out->follower.at, out->at) ||
         out->lease_us > COMMAND_PIN_TTL_US_MAX) {
         codec_fail(r);
