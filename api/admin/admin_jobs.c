@@ -13,12 +13,12 @@ static struct node_job_source source_of(struct admin_call *call, const struct ca
 }
 
 // The spec has the current name of the job's keyspace.
-static Lightcone__V1__JobSpec *spec_of(struct admin_call *call, const struct catalog_job *job) {
+static Lightcone__V1__JobSpec *spec_of(struct admin_call *call, const struct catalog_job *job,
+                                       const struct node_job_source *source) {
     Lightcone__V1__JobSpec *spec =
         lightcone__v1__job_spec__unpack(rpc_call_allocator(call->call), job->spec_size, job->spec);
     if (spec == NULL) { return ADMIN_NEW(call, job_spec); }
-    const struct node_job_source source = source_of(call, job);
-    spec->keyspace = admin__text(call, source.name);
+    spec->keyspace = admin__text(call, source->name);
     return spec;
 }
 
@@ -31,7 +31,7 @@ static Lightcone__V1__Job *job_of(struct admin_call *call, const struct catalog_
     out->paused = job->paused;
     out->created = job->created.v;
     out->by = admin__text(call, job->by);
-    out->spec = spec_of(call, job);
+    out->spec = spec_of(call, job, &source);
     out->keyspace_id = source.keyspace;
     out->lacks_keyspace = source.problem[0] != '\0';
     out->regions = admin__text(call, source.regions);
@@ -98,10 +98,13 @@ static bool finds_source(struct admin_call *call, const Lightcone__V1__JobChange
 }
 
 // A feed's position is in its keyspace, under its feed name, so a replacement must keep both.
-static enum status keep_position(struct admin_call *call, const struct catalog_job *old,
-                                 Lightcone__V1__JobSpec *spec, struct err *err) {
+static enum status check_replacement(struct admin_call *call, const struct catalog_job *old,
+                                     Lightcone__V1__JobSpec *spec, struct err *err) {
     const struct node_job_source source = source_of(call, old);
-    spec->shares_position = spec_of(call, old)->shares_position;
+    const Lightcone__V1__JobSpec *old_spec = spec_of(call, old, &source);
+    const enum status st = proto_job_check_replacement(old_spec, spec, err);
+    if (st != STATUS_OK) { return st; }
+    spec->shares_position = old_spec->shares_position;
     if (spec->kind != LIGHTCONE__V1__JOB_KIND__JOB_KIND_FEED || source.keyspace == 0 ||
         strcmp(source.name, spec->keyspace) == 0) {
         return STATUS_OK;
@@ -123,12 +126,12 @@ static enum status take_spec(struct admin_call *call, struct catalog_job_change 
         st = proto_job_check_version(spec, catalog_cluster_version(catalog), err);
     }
     if (st == STATUS_OK && command->step == CATALOG_JOB_REPLACE) {
-        st = proto_job_check_replacement(spec_of(call, old), spec, err);
-        if (st == STATUS_OK) { st = keep_position(call, old, spec, err); }
+        st = check_replacement(call, old, spec, err);
     }
     for (uint32_t i = 0; i < catalog_job_count(catalog) && st == STATUS_OK; i++) {
         const struct catalog_job *other = catalog_job_at(catalog, i);
-        if (other != old && proto_job_overlaps(spec, spec_of(call, other))) {
+        const struct node_job_source source = source_of(call, other);
+        if (other != old && proto_job_overlaps(spec, spec_of(call, other, &source))) {
             st = err_set(err, STATUS_ALREADY_EXISTS,
                          "job %s already has this destination or signing key: use another, or "
                          "change that job with --replace",
