@@ -315,7 +315,9 @@ static enum cli_exit from_log_or_backup(struct cli *cli, struct backup_restore s
 
 static enum cli_exit from_backup(struct cli *cli, struct backup_restore spec, uint64_t at) {
     struct backup_inventory inventory;
+    bool is_partial = false;
     spec.inventory = &inventory;
+    spec.is_partial = &is_partial;
     struct err err = {0};
     const enum status st =
         backup_inventory_open(&cli->args, args_operand(&cli->args, 0), false, &inventory, &err);
@@ -327,7 +329,7 @@ static enum cli_exit from_backup(struct cli *cli, struct backup_restore spec, ui
             : cli_fail_err(cli, &err,
                            may_be_keyspace ? "if that is a keyspace, add --from live" : NULL);
     backup_inventory_deinit(&inventory);
-    return exit;
+    return exit == CLI_OK && is_partial ? CLI_PARTIAL : exit;
 }
 
 static const char *misuse_of(const struct args *args, const struct backup_restore *spec) {

@@ -29,6 +29,7 @@ cluster_suite(
         "backup_catalog_test": [
             "AccessTest.test_a_grant_stays_removed_if_a_swap_had_moved_it",
             "AlertTest.test_the_lag_outlasts_the_pin",
+            "DamagedAccessTest.test_damage_in_a_later_backup",
             "ExpiryTest",
             "FollowerTest",
             "GrantsTest",

@@ -22,6 +22,12 @@ from stubs import pb, restore_id
 SHIM = str(pathlib.Path("bazel-bin/tests/upgrade/clock_shim.so").resolve())
 
 
+def flip(path):
+    content = bytearray(path.read_bytes())
+    content[-2] ^= 1
+    path.write_bytes(content)
+
+
 class Follower:
     """A `backup follow` process, with its output in files."""
 
@@ -607,10 +613,6 @@ class UnobservedTest(CatalogCase):
 class FallbackTest(CatalogCase):
     # Regression: a damaged backup blocked the times after it, although the log of an earlier one covered them.
     def test_the_log_stands_in_for_a_damaged_backup(self):
-        def flip(path):
-            content = bytearray(path.read_bytes())
-            content[-2] ^= 1
-            path.write_bytes(content)
         self.create("a")
         follower = Follower(self, "--all").saves("a")
         for number in range(4):  # a block each, so that the damage comes after some rows
@@ -685,6 +687,68 @@ class AccessTest(CatalogCase):
         follower.saves("shop", self.write("shop", "after")).stop()
         self.assertEqual(self.restore_all(before)[0]["shop"], "before")
         self.assertEqual([user for user, keyspace in self.grants(self.target) if keyspace == "shop"], ["app"])
+
+
+# Regression: a new cluster got older grants and tokens instead, and the restore exited with 0.
+class DamagedAccessTest(CatalogCase):
+    grants = AccessTest.grants
+
+    def setUp(self):
+        super().setUp()
+        self.create("shop", "wiki")
+        for words in ("boss", "admin"), ("fired", "operator"), ("fired", "reader", "shop"), ("app", "writer", "shop"), ("app", "reader", "wiki"):
+            self.cli("grant", "add", *words)
+        self.stolen = self.node.admin.TokenCreate(pb.TokenCreateRequest(user="app"), timeout=60).token.id
+        self.cli("cluster", "settings", "auth=log")
+
+    def revoke(self):
+        self.cli("grant", "remove", "fired")
+        self.cli("token", "revoke", self.stolen)
+        self.cli("cluster", "settings", "auth=on")
+
+    def next_second(self):
+        """A backup's folder is dated to the second."""
+        start = self.write("shop", "tick")
+        wait(lambda: self.write("shop", "tick") - start > 1 << 32, 60, "the next second")
+
+    def recover(self, *words, code):
+        """Returns the grants, the number of tokens and the settings of a new cluster."""
+        with Cluster(1) as cluster:
+            target = cluster.found().nodes[0]
+            report = self.ask("backup", "restore", self.saved, "--all", "--tokens", *words, code=code, node=target)
+            self.assertEqual(self.cli("kv", "get", "wiki", "k", node=target).stdout.strip(), "wiki")
+            return self.grants(target), len(target.admin.TokenList(pb.TokenListRequest(), timeout=60).tokens), report.get("settings", {})
+
+    def test_damage_in_a_continuous_backup(self):
+        follower = Follower(self, "--all").saves("shop").saves("wiki")
+        before = self.write("shop", "before")
+        follower.saves("shop", before).saves("wiki", before)
+        self.revoke()
+        follower.saves("shop", self.write("shop", "after")).stop()
+        flip(max(self.saved.glob("catalog.*/access-*")))
+        for until in before, "latest":
+            self.assertEqual(self.recover("--until", until, code=4), ([("app", "shop"), ("app", "wiki")], 0, {}))
+        for log in self.saved.glob("log-*"):
+            flip(max(log.glob("*.log")))
+        target = self.enterContext(Cluster(1)).found().nodes[0]
+        line = "backup", "restore", self.saved, "--keyspace", "shop", "--until", before, "--into", "copy"
+        self.assertIn("grant of app", self.cli(*line, code=4, node=target).stderr)
+        self.assertEqual((self.cli("kv", "get", "copy", "k", node=target).stdout.strip(), self.grants(target)), ("before", []))
+        self.cli(*line)  # the source's cluster knows which grants are current
+        self.assertEqual([user for user, keyspace in self.grants(self.node) if keyspace == "copy"], ["app"])
+
+    def test_damage_in_a_later_backup(self):
+        first = self.ask("backup", "create", "--all", "--to", self.saved)["id"]
+        self.revoke()
+        self.next_second()
+        second = self.ask("backup", "create", "--all", "--to", self.saved)["id"]
+        flip(max(self.saved.glob("shop-*/MANIFEST")))
+        self.assertEqual(self.recover("--backup", first, code=4), ([("app", "wiki"), ("boss", "")], 0, {}))
+        flip(*(self.saved / second).glob("[A-Z]*"))
+        self.assertEqual(self.recover("--backup", first, code=4), ([("app", "wiki")], 0, {}))
+        self.next_second()
+        self.cli("backup", "create", "--all", "--to", self.saved)
+        self.assertEqual(self.recover("--backup", first, code=0), ([("app", "shop"), ("app", "wiki"), ("boss", "")], 0, {}))
 
 
 class GrantsTest(CatalogCase):

@@ -172,9 +172,10 @@ struct backup_inventory {
     struct backup_store *store;
     struct backup_manifest *items;
     size_t count;
-    json_t *others;       // an array of the folders that have no manifest
-    uint32_t unreadable;  // manifests that are left out
-    struct err why;       // of one of them; FAILED_PRECONDITION if the key does not fit some
+    json_t *others;              // an array of the folders that have no manifest
+    uint32_t unreadable;         // manifests that are left out
+    json_t *unreadable_folders;  // an array of their folders
+    struct err why;              // of one of them; FAILED_PRECONDITION if the key does not fit some
     // No unreadable backup is later than this timestamp. UINT64_MAX if that is not known.
     uint64_t unreadable_until;
     bool inside_backup;  // the location is the folder of one backup
@@ -471,6 +472,7 @@ struct backup_snapshots {
     json_t *before;  // the last at or before it
     json_t *after;   // the first after it that is not stale then, or else the last
     struct err unreadable;
+    uint64_t lost_at;  // the time of `before` if that is unreadable, or else 0
 };
 // Fails only if the store does.
 NODISCARD enum status backup_history_read(const struct backup_history *self, uint64_t at,

@@ -105,6 +105,7 @@ enum status backup_history_read(const struct backup_history *self, uint64_t at,
     const struct neighbors times = neighbors_of(self, files, at);
     if (st == STATUS_OK) {
         st = read_or_note(self, times.before, &out->before, &out->unreadable, err);
+        if (out->before == NULL) { out->lost_at = times.before; }
     }
     for (uint64_t next = times.after; st == STATUS_OK && next != 0;
          next = neighbors_of(self, files, next).after) {

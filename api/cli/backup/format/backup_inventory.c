@@ -58,6 +58,7 @@ static enum status add(struct backup_inventory *self, const char *folder, struct
         if (self->unreadable++ == 0 || newest || st == STATUS_FAILED_PRECONDITION) {
             self->why = why;
         }
+        (void)json_array_append_new(self->unreadable_folders, json_string_nocheck(folder));
         self->unreadable_until = max_u64(self->unreadable_until, time);
     }
     return STATUS_OK;
@@ -81,6 +82,7 @@ static void reset(struct backup_inventory *self) {
     }
     mem_free(self->items);
     json_decref(self->others);
+    json_decref(self->unreadable_folders);
     *self = (struct backup_inventory){.store = self->store, .skipped = self->skipped};
 }
 
@@ -108,6 +110,7 @@ enum status backup_inventory_reload(struct backup_inventory *self, struct err *e
     enum status st = self->store->list(self->store, "", names, err);
     reset(self);
     self->others = json_array();
+    self->unreadable_folders = json_array();
     self->items = mem_alloc_array(json_object_size(names) + 1, sizeof(*self->items));
     void *ahead = json_object_iter(names);
     for (void *it = ahead; it != NULL && st == STATUS_OK; it = json_object_iter_next(names, it)) {

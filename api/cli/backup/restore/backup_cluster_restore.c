@@ -22,7 +22,9 @@ struct restoring {
     char origin[BACKUP_CLUSTER_ID_SIZE];  // that the backup must have; empty = any
     uint64_t at;
     json_t *cluster;
-    json_t *access;  // for each part of the access rules, the newest file that has it
+    json_t *access;       // for each part of the access rules, the newest file that has it
+    uint64_t damaged_at;  // no unreadable file with access rules is later; 0 = there is none
+    struct err damage;
     const struct backup_manifest **members;  // ends with NULL
     size_t replaced;                         // members that an earlier run has finished
     struct backup_names names;               // with --until
@@ -78,7 +80,7 @@ static enum status choose(struct restoring *self, uint64_t at) {
     }
     const struct backup_until until = until_of(self);
     st = replays && (id == NULL || self->cluster != NULL)
-             ? backup_until_access(&until, &self->cluster, &self->err)
+             ? backup_until_access(&until, &self->cluster, self->spec->is_partial, &self->err)
              : STATUS_OK;
     if (st != STATUS_OK || self->cluster != NULL) { return st; }
     if (is_mixed && (any || replays)) { return backup_origin_ambiguous(&self->err); }
@@ -249,23 +251,17 @@ static void offer_access(json_t *sources, json_t *other) {
     }
 }
 
-static void find_newest_access(struct restoring *self) {
+static enum status find_newest_access(struct restoring *self) {
     const struct backup_history history = {self->inventory->store,
                                            backup_json_text(self->cluster, "cluster_id"),
                                            BACKUP_HISTORY_ACCESS};
     struct backup_snapshots snapshots;
-    struct err err;
     json_t *list = json_array();
-    bool is_complete = backup_history_read(&history, BACKUP_LATEST, &snapshots, &err) == STATUS_OK;
-    if (is_complete && snapshots.unreadable.status != STATUS_OK) {
-        is_complete = false;
-        err = snapshots.unreadable;
-    }
-    if (backup_cluster_list(self->inventory, list, &err) != STATUS_OK || !is_complete) {
-        cli_warn_always(
-            self->cli,
-            "warning: changes of grants, tokens and certificate revocations may be missed: %s",
-            err.message);
+    const enum status st = backup_history_read(&history, BACKUP_LATEST, &snapshots, &self->err);
+    (void)!backup_cluster_list_some(self->inventory, list, &self->damaged_at, &self->damage);
+    if (snapshots.lost_at > self->damaged_at) {
+        self->damaged_at = snapshots.lost_at;
+        self->damage = snapshots.unreadable;
     }
     self->access = json_object();
     offer_access(self->access, self->cluster);
@@ -283,6 +279,12 @@ static void find_newest_access(struct restoring *self) {
     offer_access(self->access, snapshot);
     backup_snapshots_deinit(&snapshots);
     json_decref(list);
+    return st;
+}
+
+// Returns whether an unreadable file may have a later version of the part.
+static bool is_in_doubt(const struct restoring *self, const char *part) {
+    return self->damaged_at > backup_json_number(json_object_get(self->access, part), "timestamp");
 }
 
 static json_t *newest(const struct restoring *self, const char *part) {
@@ -294,7 +296,8 @@ static enum status restore_settings(struct restoring *self) {
     if (!self->is_own) {
         json_t *auth = json_incref(json_object_get(newest(self, "settings"), "auth"));
         (void)json_object_del(settings, "auth");
-        (void)json_object_set_new(settings, "auth", auth);
+        if (!is_in_doubt(self, "settings")) { (void)json_object_set(settings, "auth", auth); }
+        json_decref(auth);
     } else if (json_object_del(settings, "auth") == 0) {
         cli_warn(self->cli, "the backup has auth=log; this cluster keeps its current setting");
     }
@@ -328,6 +331,10 @@ static enum status restore_grants(struct restoring *self) {
     } else if (st == STATUS_OK) {
         backup_grants_warn_of_removed(self->cli, grants, newest(self, "grants"));
         grants = newest(self, "grants");
+        if (is_in_doubt(self, "grants")) {
+            backup_grants_withhold(self->cli, self->spec, grants, self->damage.message);
+            return st;
+        }
     }
     return st == STATUS_OK ? backup_grants_add(&self->session, grants, "*", &self->err) : st;
 }
@@ -335,7 +342,7 @@ static enum status restore_grants(struct restoring *self) {
 static enum status restore_tokens(struct restoring *self) {
     const json_t *tokens = newest(self, "tokens");
     json_t *skipped = json_object_get(self->report, "tokens_skipped");
-    if (json_array_size(tokens) == 0) { return STATUS_OK; }
+    if (json_array_size(tokens) == 0 || is_in_doubt(self, "tokens")) { return STATUS_OK; }
     if (!args_flag(&self->cli->args, "tokens")) {
         cli_warn(self->cli, "tokens were not restored; add them with --resume --tokens");
         return STATUS_OK;
@@ -385,6 +392,16 @@ static enum status restore_revocations(struct restoring *self) {
     return st;
 }
 
+// The cluster that wrote the backup has its current rules.
+static void report_damage(const struct restoring *self) {
+    if (self->is_own || !is_in_doubt(self, "grants")) { return; }
+    cli_warn_always(self->cli,
+                    "warning: cluster-wide grants, tokens and the auth setting are not restored, "
+                    "and certificate revocations may be missing: %s",
+                    self->damage.message);
+    *self->spec->is_partial = true;
+}
+
 // --- The whole
 
 static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_fn restore) {
@@ -394,14 +411,16 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
                              "keyspaces_skipped", "tokens_skipped", "keyspaces_missing",
                              self->missing, "keyspaces_incomplete", self->incomplete);
     backup_stale_warn(cli, self->cluster, id);
-    find_newest_access(self);
-    if (restore_revocations(self) != STATUS_OK) { return cli_fail_err(cli, &self->err, NULL); }
+    if (find_newest_access(self) != STATUS_OK || restore_revocations(self) != STATUS_OK) {
+        return cli_fail_err(cli, &self->err, NULL);
+    }
     for (size_t i = 0; self->members[i] != NULL; i++) {
         const enum cli_exit exit = restore_member(self, i, restore);
         cli_flush(cli);  // a kill must not lose the undo timestamp
         if (exit != CLI_OK) { return exit; }
     }
     enum status st = restore_grants(self);
+    if (st == STATUS_OK) { report_damage(self); }
     if (st == STATUS_OK) { st = restore_tokens(self); }
     if (st == STATUS_OK) { st = restore_settings(self); }
     if (st == STATUS_OK) { st = restore_jobs(self); }

@@ -72,8 +72,9 @@ NODISCARD enum status backup_until_choose(const struct backup_until *self,
 
 // Gives *cluster, a cluster backup up to that time, the settings, grants and tokens of that time.
 // If it is NULL, and `backup follow --all` has saved these, it becomes one without "keyspaces".
+// Sets *is_partial if those of that time are unreadable.
 NODISCARD enum status backup_until_access(const struct backup_until *self, json_t **cluster,
-                                          struct err *err);
+                                          bool *is_partial, struct err *err);
 
 // What `restore --all` restores.
 struct backup_until_plan {

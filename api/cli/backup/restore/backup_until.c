@@ -352,7 +352,7 @@ enum status backup_until_choose(const struct backup_until *self,
 
 // --- All keyspaces
 
-enum status backup_until_access(const struct backup_until *self, json_t **cluster,
+enum status backup_until_access(const struct backup_until *self, json_t **cluster, bool *is_partial,
                                 struct err *err) {
     static const char *const fields[] = {"settings", "grants", "tokens", "jobs"};
     const struct backup_history history = {
@@ -369,16 +369,18 @@ enum status backup_until_access(const struct backup_until *self, json_t **cluste
         cli_warn(self->cli, "warning: the settings are those of a later time, %s",
                  backup_json_text(access, "timestamp_text"));
     }
-    if (st == STATUS_OK && snapshots.unreadable.status != STATUS_OK) {
-        cli_warn(self->cli, "warning: changes of settings, grants and tokens may be missed: %s",
-                 snapshots.unreadable.message);
+    if (st == STATUS_OK && snapshots.lost_at > backup_json_number(*cluster, "timestamp")) {
+        cli_warn_always(self->cli,
+                        "warning: the settings and jobs of that time cannot be restored: %s",
+                        snapshots.unreadable.message);
+        *is_partial = true;
+    }
+    if (*cluster == NULL && (access != NULL || snapshots.lost_at != 0)) {
+        *cluster = json_pack("{s:s+,s:s}", "id", BACKUP_HISTORY_PREFIX, history.cluster_id,
+                             "cluster_id", history.cluster_id);
     }
     if (backup_stale_supersedes(access, *cluster)) {
         backup_stale_warn(self->cli, access, backup_json_text(access, "id"));
-        if (*cluster == NULL) {
-            *cluster = json_pack("{s:s,s:s}", "id", backup_json_text(access, "id"), "cluster_id",
-                                 history.cluster_id);
-        }
         for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
             (void)json_object_set(*cluster, fields[i], json_object_get(access, fields[i]));
         }

@@ -7,9 +7,19 @@
 
 #include <string.h>
 
+// The latest unreadable file that may have the keyspace's grants.
+struct damage {
+    uint64_t at;  // 0 = none
+    struct err why;
+};
+
+static void note_damage(struct damage *self, uint64_t at, const struct err *why) {
+    if (at > self->at) { *self = (struct damage){at, *why}; }
+}
+
 // The last that was saved of a keyspace.
 struct newest {
-    struct cli *cli;
+    struct damage *damage;
     const struct backup_manifest *backup;
     json_t *definition;
     uint64_t at;
@@ -51,8 +61,8 @@ static enum status offer_log(struct newest *self, const struct backup_manifest *
             offer(self, json_object_get(settings, "definition"), it->to);
             found = it->to;
         } else if (backup_is_damage(st)) {
-            cli_warn_always(self->cli, "warning: changes of grants may be missed: %s",
-                            err->message);
+            note_damage(self->damage, it->to, err);
+            *err = (struct err){0};
             st = STATUS_OK;
         }
         json_decref(settings);
@@ -85,10 +95,34 @@ static enum status find_newest(struct newest *self, const struct backup_inventor
 }
 
 // The manifest may have the name of the restored time by now, but its ID keeps the saved one.
-static struct slice saved_name(const struct backup_manifest *backup) {
+static struct slice saved_name(const char *id) {
     const size_t suffix = strlen("-YYYYmmdd-HHMMSS-hash");
-    const size_t size = strlen(backup->id) > suffix ? strlen(backup->id) - suffix : 0;
-    return slice_make(backup->id, min_u64(size, strcspn(backup->id, "@")));
+    const size_t size = strlen(id) > suffix ? strlen(id) - suffix : 0;
+    return slice_make(id, min_u64(size, strcspn(id, "@")));
+}
+
+// An unknown name may be the result of a rename, so only that of another keyspace rules it out.
+static bool may_be_backup_of(const struct backup_inventory *inventory, const char *folder,
+                             const struct backup_manifest *of) {
+    bool is_other = false;
+    for (size_t i = 0; i < inventory->count; i++) {
+        const struct backup_manifest *it = &inventory->items[i];
+        if (!slice_equal(saved_name(it->id), saved_name(folder))) { continue; }
+        if (is_same_keyspace(it, of) || strcmp(it->id, of->id) == 0) { return true; }
+        is_other = true;
+    }
+    return !is_other;
+}
+
+static void note_manifests(struct damage *damage, const struct backup_inventory *inventory,
+                           const struct backup_manifest *of) {
+    for (size_t i = 0; i < json_array_size(inventory->unreadable_folders); i++) {
+        const char *folder = json_string_value(json_array_get(inventory->unreadable_folders, i));
+        struct err why;
+        if (!may_be_backup_of(inventory, folder, of)) { continue; }
+        (void)err_set(&why, STATUS_CORRUPT, "the manifest of backup %.100s is unreadable", folder);
+        note_damage(damage, backup_folder_time(folder, why.status), &why);
+    }
 }
 
 // Returns the newest backup of a keyspace that took the name after the last backup under it.
@@ -98,7 +132,7 @@ static const struct backup_manifest *find_successor(const struct backup_inventor
         const struct backup_manifest *it = &inventory->items[i - 1];
         if (it->finished && it->timestamp > last->timestamp && !is_same_keyspace(it, last) &&
             strcmp(it->cluster_id, last->cluster_id) == 0 &&
-            slice_equal(saved_name(it), saved_name(last))) {
+            slice_equal(saved_name(it->id), saved_name(last->id))) {
             return it;
         }
     }
@@ -114,10 +148,12 @@ static bool has_grant(const json_t *grants, const json_t *grant) {
 
 // A swap moves the grants to the successor, where they may have been removed since. An unrelated
 // keyspace looks the same, so only those of its grants count that the source once had.
-static enum status newest_grants(struct cli *cli, const struct backup_restore *spec, json_t *out,
-                                 struct err *err) {
-    struct newest own = {.cli = cli};
-    struct newest heir = {.cli = cli};
+// Reports only damage that is later than the grants.
+static enum status newest_grants(const struct backup_restore *spec, json_t *out,
+                                 struct damage *damage, struct err *err) {
+    struct newest own = {.damage = damage};
+    struct newest heir = {.damage = damage};
+    note_manifests(damage, spec->inventory, spec->of);
     enum status st = find_newest(&own, spec->inventory, spec->of, err);
     const struct backup_manifest *successor = find_successor(spec->inventory, own.backup);
     if (st == STATUS_OK && successor != NULL) {
@@ -134,6 +170,7 @@ static enum status newest_grants(struct cli *cli, const struct backup_restore *s
             if (has_grant(saved, it) || has_grant(last, it)) { (void)json_array_append(out, it); }
         }
     }
+    if (damage->at <= max_u64(own.at, heir.at)) { damage->at = 0; }
     json_decref(own.definition);
     json_decref(heir.definition);
     return st;
@@ -150,6 +187,19 @@ void backup_grants_warn_of_removed(struct cli *cli, const json_t *saved, const j
     }
 }
 
+void backup_grants_withhold(struct cli *cli, const struct backup_restore *spec,
+                            const json_t *grants, const char *damage) {
+    if (json_array_size(grants) == 0) { return; }
+    *spec->is_partial = true;
+    cli_warn_always(cli, "warning: cannot tell which grants are current: %s", damage);
+    for (size_t i = 0; i < json_array_size(grants); i++) {
+        cli_warn_always(cli,
+                        "warning: a grant of %s may have been removed later, so it is not "
+                        "restored; see `lightcone grant add`",
+                        backup_json_text(json_array_get(grants, i), "user"));
+    }
+}
+
 enum status backup_grants_restore(struct cli *cli, const struct session *staging,
                                   const struct backup_restore *spec, struct err *err) {
     char cluster_id[BACKUP_CLUSTER_ID_SIZE] = "";
@@ -161,9 +211,14 @@ enum status backup_grants_restore(struct cli *cli, const struct session *staging
     struct backup_manifest newest = *spec->of;
     newest.definition = json_object();
     json_t *grants = cli_json_array(newest.definition, "grants");
-    st = newest_grants(cli, spec, grants, err);
+    struct damage damage = {0};
+    st = newest_grants(spec, grants, &damage, err);
     if (st == STATUS_OK) {
         backup_grants_warn_of_removed(cli, json_object_get(spec->of->definition, "grants"), grants);
+    }
+    if (st == STATUS_OK && damage.at != 0) {
+        backup_grants_withhold(cli, spec, grants, damage.why.message);
+    } else if (st == STATUS_OK) {
         st = backup_definition_add_grants(cli, staging, &newest, err);
     }
     json_decref(newest.definition);
