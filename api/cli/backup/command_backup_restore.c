@@ -273,6 +273,21 @@ static enum cli_exit from_inventory(struct cli *cli, const struct backup_restore
     return restore_backup(cli, spec, backup, at);
 }
 
+// A log with a gap, or one that cannot be listed, counts too, so that the replay reports it. The
+// segment that spans the next backup does not, since it stays when the rest is pruned.
+static bool is_followed(const struct backup_inventory *inventory,
+                        const struct backup_manifest *backup) {
+    const uint64_t next = backup_next_timestamp(inventory, backup);
+    struct backup_log log;
+    bool found = backup_log_open(&log, backup, &(struct err){0}) != STATUS_OK ||
+                 backup_log_next(&log, NULL, backup->timestamp) != NULL;
+    for (size_t i = 0; i < log.count && !found; i++) {
+        found = log.segments[i].to > backup->timestamp && log.segments[i].to < next;
+    }
+    backup_log_deinit(&log);
+    return found;
+}
+
 // Returns whether a log continues the last backup up to `at` of a keyspace that may be meant.
 static bool has_log(const struct backup_inventory *inventory, const char *keyspace, uint64_t at) {
     json_t *seen = json_object();
@@ -288,7 +303,7 @@ static bool has_log(const struct backup_inventory *inventory, const char *keyspa
             continue;
         }
         cli_json_bool(seen, key, true);
-        found = backup_reach(it) > it->timestamp;
+        found = is_followed(inventory, it);
     }
     json_decref(seen);
     return found;

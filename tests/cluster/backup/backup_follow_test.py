@@ -100,6 +100,16 @@ class LogTest(FollowCase):
         self.cli("backup", "restore", self.saved, "--into", self.name, "--replace")
         self.assertEqual(b"".join(self.rows()), b"abc")
 
+    # Regression: a log without its first segment passed for no log, so a restore dropped all its commits.
+    def test_a_log_that_lacks_its_start_is_not_ignored(self):
+        self.follow()
+        last = self.save(put(b"a"))
+        self.stop()
+        self.segments()[0].unlink()
+        for options in [], ["--at", last]:
+            done = self.cli("backup", "restore", self.saved, "--into", self.name, "--replace", *options, check=False)
+            self.assertEqual((done.returncode, "the log has a gap" in done.stderr, list(self.rows())), (1, True, [b"a"]))
+
     def test_a_deleted_topic_can_be_restored(self):
         self.follow()
         before = self.commit(emit(b"a", b"job")).timestamp
