@@ -305,8 +305,10 @@ static bool has_log(const struct backup_inventory *inventory, const char *keyspa
         cli_json_bool(seen, key, true);
         found = is_followed(inventory, it);
     }
+    // A rename may have given the name to any of the keyspaces.
+    const bool is_unknown = keyspace != NULL && json_object_size(seen) == 0;
     json_decref(seen);
-    return found;
+    return is_unknown ? has_log(inventory, NULL, at) : found;
 }
 
 // Where a log exists, no time means `--until latest`, and --at means --until. Only --backup selects

@@ -133,6 +133,8 @@ class NamesTest(CatalogCase):
         self.assertRegex(self.cli("backup", "list", self.saved).stdout, "keyspace v2 was renamed to shop")
         self.cli("backup", "restore", self.saved, "--keyspace", "shop", "--into", "plain")
         self.assertEqual(self.cli("kv", "get", "plain", "k").stdout.strip(), "after")
+        self.cli("backup", "restore", self.saved, "--keyspace", "old", "--into", "renamed")  # no backup has that name
+        self.assertEqual(self.cli("kv", "get", "renamed", "k").stdout.strip(), "retired")
 
     # Regression: a deleted keyspace blocked later times, `latest` brought it back, and a new one was omitted without a word.
     def test_a_cluster_restore_has_the_keyspaces_of_that_time(self):
