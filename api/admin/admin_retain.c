@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// ShardRetain and FollowerSet: one order to the leader of a shard. A claim then goes to all shards.
+// ShardRetain and FollowerSet: one order to the leader of a shard. A claim or a check then goes to all
+// shards, and ends at the first.
 #include "api/admin/admin_keyspace.h"
 #include "dataplane/base/assert.h"
 #include "txn/command/command_retain.h"
@@ -21,6 +22,7 @@ static Lightcone__V1__Pin *pin_of(struct admin_call *call, const struct command_
     pin->follower->end = admin__bytes(call, record->end);
     pin->follower->fence = record->fence;
     pin->follower->state = admin__bytes(call, record->state);
+    pin->follower->started = record->started.v;
     return pin;
 }
 
@@ -167,8 +169,7 @@ static enum status take_order(const Lightcone__V1__ShardRetainRequest *request,
 static void send_order(struct admin_call *call, const struct command_retain *order,
                        struct slice key,
                        void (*done)(struct router_call *, const struct router_result *)) {
-    struct codec_writer w;
-    codec_writer_init(&w, &call->payload);
+    struct codec_writer w = codec_rewrite(&call->payload);
     command_retain_encode(&w, order);
     ASSERT(w.status == STATUS_OK);
     admin__read(call, COMMAND_RETAIN, key, done);
@@ -204,30 +205,47 @@ void admin__shard_retain(struct admin_call *call) {
 
 // --- FollowerSet
 
-static void on_held(struct admin_call *call, const struct fence_result *result) {
-    Lightcone__V1__FollowerSetResponse *response = call->progress;
-    if (admin__failed(call, result->err.status, &result->err)) { return; }
-    response->timestamp = result->latest.v;
-    admin__reply(call, &response->base);
+struct follower_call {
+    Lightcone__V1__FollowerSetResponse *response;
+    struct slice key;     // of the first shard
+    struct hlc_ts check;  // when that shard applied the claim or save
+};
+
+static void on_checked(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__told(router, result);
+    if (call == NULL) { return; }
+    const struct follower_call *self = call->progress;
+    admin__reply(call, &self->response->base);
 }
 
-static void hold_history(struct admin_call *call, const struct command_held *held,
+static void on_visited(struct admin_call *call, const struct fence_result *result) {
+    const struct follower_call *self = call->progress;
+    if (admin__failed(call, result->err.status, &result->err)) { return; }
+    self->response->timestamp = result->latest.v;
+    const struct command_retain order = {COMMAND_RETAIN_CHECKED, self->check,
+                                         self->response->pin->id, .until_min = result->missed};
+    send_order(call, &order, self->key, on_checked);
+}
+
+static void visit_shards(struct admin_call *call, const struct command_held *held,
                          struct hlc_ts timestamp) {
     const Lightcone__V1__FollowerSetRequest *request = (const void *)call->request;
     const struct command_follower *record = &held->followers.items[0].follower;
-    Lightcone__V1__FollowerSetResponse *response = ADMIN_NEW(call, follower_set_response);
-    response->pin = pin_of(call, record);
-    response->fences = list_fences(call, &held->fence, &response->n_fences);
-    if (!request->claim) {
-        admin__reply(call, &response->base);
+    struct follower_call *self = call->progress;
+    self->check = timestamp;
+    self->response->pin = pin_of(call, record);
+    self->response->fences = list_fences(call, &held->fence, &self->response->n_fences);
+    if (!request->claim && !request->check) {
+        admin__reply(call, &self->response->base);
         return;
     }
-    const struct fence_config job = {.keyspace = request->keyspace_id,
-                                     .goal = FENCE_HOLD,
-                                     .hold = {COMMAND_RETAIN_HOLD, .id = record->id,
-                                              .hold = command_hold_for(record, timestamp)}};
-    call->progress = response;
-    admin__fence_run(call, job, on_held);
+    const struct command_retain order = {
+        request->claim ? COMMAND_RETAIN_HOLD : COMMAND_RETAIN_CHECK, timestamp, record->id,
+        .until_min = held->checks.completed, .hold = command_hold_for(record, timestamp)};
+    admin__fence_run(
+        call,
+        (struct fence_config){.keyspace = request->keyspace_id, .goal = FENCE_HOLD, .hold = order},
+        on_visited);
 }
 
 static void on_follower(struct router_call *router, const struct router_result *result) {
@@ -238,7 +256,7 @@ static void on_follower(struct router_call *router, const struct router_result *
         space.held.followers.count != 1) {
         admin__fail(call, STATUS_UNAVAILABLE, NULL, "the shard's response lacks the follower");
     } else {
-        hold_history(call, &space.held, result->certificate.timestamp);
+        visit_shards(call, &space.held, result->certificate.timestamp);
     }
     command_held_deinit(&space.held);
 }
@@ -309,6 +327,9 @@ void admin__follower_set(struct admin_call *call) {
                     "an unsafe recovery may have lost commits");
         return;
     }
+    struct follower_call *self = admin__alloc(call, sizeof(*self));
+    *self = (struct follower_call){ADMIN_NEW(call, follower_set_response), .key = key};
+    call->progress = self;
     const struct command_retain order = follower_order(request);
     send_order(call, &order, key, on_follower);
 }

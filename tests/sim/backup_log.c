@@ -75,7 +75,8 @@ static struct command_retain next_order(struct sim_backup_log *self) {
             SHARD_FOLLOW_PIN_OWNER, .effects = true};
     }
     if (self->claimed.v != 0) {
-        return (struct command_retain){COMMAND_RETAIN_HOLD, .id = PIN_ID,
+        return (struct command_retain){COMMAND_RETAIN_HOLD, self->claimed, PIN_ID,
+                                       .until_min = self->checked,
                                        .hold = command_hold_for(&follower, self->claimed)};
     }
     return (struct command_retain){self->is_claimed ? COMMAND_RETAIN_SAVE : COMMAND_RETAIN_CLAIM,
@@ -113,6 +114,9 @@ static void take_pin(struct sim_backup_log *self, const struct router_result *re
     ASSERT(st == STATUS_OK);
     const bool is_walking = !self->has_record || self->claimed.v != 0;
     if (is_walking) { set_cursor(self, shard_user_key(space.end)); }
+    if (space.held.checks.missed.v != 0) {
+        sim_fail(self->actor.call.world, "backup log: a shard lacks a check that had reached all");
+    }
     command_held_deinit(&space.held);
     self->latest = hlc_larger(self->latest, result->certificate.timestamp);
     if (!is_walking && !self->is_claimed) {
@@ -120,6 +124,7 @@ static void take_pin(struct sim_backup_log *self, const struct router_result *re
         return;
     }
     if (self->cursor != NULL) { return; }
+    self->checked = hlc_larger(self->checked, self->claimed);
     self->claimed = HLC_ZERO;
     // Now and then it claims the record again, as after a restart.
     self->is_claimed = self->has_record && prng_below(&self->actor.prng, 8) != 0;

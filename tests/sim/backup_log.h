@@ -21,6 +21,7 @@ struct sim_backup_log {
     bool has_record;         // it has begun to replace its pins by a follower's record
     bool is_claimed;         // all shards hold history for that
     struct hlc_ts claimed;   // the timestamp of the claim whose hold it is spreading; zero = none
+    struct hlc_ts checked;   // the last claim that has reached all shards
     struct bytes *cursor;    // the user key to pin next, or the export's place; NULL = the first
     struct hlc_ts first;     // the log has all changes in (first, saved]
     struct hlc_ts saved;

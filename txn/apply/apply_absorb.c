@@ -191,6 +191,8 @@ static void join_held(const struct pair *self) {
     held->gaps = apply__gaps_at(self->apply, further_aged(self), self->now);
     apply__pins_absorb(held, right);
     apply__hold_absorb(&held->hold, &right->hold);
+    held->checks.seen = hlc_smaller(held->checks.seen, right->checks.seen);
+    held->checks.missed = hlc_larger(held->checks.missed, right->checks.missed);
     apply__journal_absorb(self->apply, self->left, self->right, self->now);
     apply__fence_absorb(&held->fence, &right->fence);
     apply__held_put(self->apply, self->left);

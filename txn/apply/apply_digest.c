@@ -72,6 +72,7 @@ static uint64_t held_digest(const struct command_held *held) {
         digest = hash64_u64(hash64_u64(hash64_u64(digest + pin->id) + pin->at.v) + pin->until.v);
     }
     digest += held->hold.as_of.v + held->hold.at.v + held->hold.journal.v + held->hold.is_exact;
+    digest += held->checks.seen.v + held->checks.completed.v + held->checks.missed.v;
     for (uint32_t i = 0; i < held->followers.count; i++) {
         digest = hash64(bytes_slice(held->followers.items[i].encoded), digest);
     }

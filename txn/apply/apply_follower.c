@@ -180,6 +180,7 @@ enum status apply__follower_set(struct apply *self, struct apply_shard *shard,
     const enum status st =
         item != NULL ? check_known(&item->follower, order, now) : check_new(held, order, now);
     if (st != STATUS_OK) { return st; }
+    next.started = now;
     next.until = hlc_add_us(now, order->ttl_us);
     next.leased_until = order->lease_us != 0 ? hlc_add_us(now, order->lease_us) : HLC_ZERO;
     if (item != NULL) {
@@ -193,8 +194,12 @@ enum status apply__follower_set(struct apply *self, struct apply_shard *shard,
             next.at = stored->at;
             next.state = stored->state;
         }
+        if (next.at.v != 0) { next.started = stored->started; }
     }
-    if (next.at.v != 0 && hlc_before(next.at, held->gc)) { return STATUS_SNAPSHOT_TOO_OLD; }
+    if (command_follower_is_undone(&next, &held->checks) ||
+        (next.at.v != 0 && hlc_before(next.at, held->gc))) {
+        return STATUS_SNAPSHOT_TOO_OLD;
+    }
     store(self, shard, command_followers_put(&held->followers, &next));
     derive_hold(held, now);
     return STATUS_OK;
@@ -217,6 +222,24 @@ void apply__hold_move(struct command_held *held, const struct command_hold *firs
 
 void apply__hold_absorb(struct command_hold *hold, const struct command_hold *other) {
     if (!hold->is_exact && command_hold_is_active(other)) { lower(hold, other); }
+}
+
+// --- Checks
+
+void apply__check_note(struct command_checks *checks, const struct command_retain *order) {
+    if (hlc_before(checks->seen, order->until_min)) {
+        checks->missed = hlc_larger(checks->missed, order->until_min);
+    }
+    checks->seen = hlc_larger(checks->seen, order->at);
+}
+
+enum status apply__check_complete(struct command_held *held, const struct command_retain *order) {
+    const struct command_followers_item *item = command_followers_find(&held->followers, order->id);
+    held->checks.completed = hlc_larger(held->checks.completed, order->at);
+    held->checks.missed = hlc_larger(held->checks.missed, order->until_min);
+    return item == NULL || command_follower_is_undone(&item->follower, &held->checks)
+               ? STATUS_SNAPSHOT_TOO_OLD
+               : STATUS_OK;
 }
 
 // --- Looking

@@ -345,6 +345,9 @@ NODISCARD enum status apply__follower_set(struct apply *self, struct apply_shard
                                           const struct command_retain *order, struct hlc_ts now);
 NODISCARD enum status apply__hold_lower(struct command_held *held,
                                         const struct command_hold *wanted);
+void apply__check_note(struct command_checks *checks, const struct command_retain *order);
+NODISCARD enum status apply__check_complete(struct command_held *held,
+                                            const struct command_retain *order);
 void apply__hold_move(struct command_held *held, const struct command_hold *first);
 void apply__hold_absorb(struct command_hold *hold, const struct command_hold *other);
 

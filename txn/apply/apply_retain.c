@@ -83,6 +83,8 @@ void apply__held_split(struct apply *self, const struct apply_shard *left,
     right->held.journal = left->held.journal;
     right->held.journal.moved = left->held.merged;
     apply__hold_absorb(&right->held.hold, &left->held.hold);
+    right->held.checks = left->held.checks;
+    right->held.checks.completed = HLC_ZERO;
     if (left->held.pin_count > 0 && !MUTANT(PINS_NOT_SPLIT)) {
         right->held.pin_count = left->held.pin_count;
         right->held.pins = mem_alloc_array(left->held.pin_count, sizeof(*left->held.pins));
@@ -297,6 +299,12 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
     apply__followers_drop(self, shard, &order, entry->timestamp);
     if (command_retain_sets_follower(&order) || order.action == COMMAND_RETAIN_HOLD) {
         out->status = follow(self, shard, &order, entry->timestamp);
+    }
+    if (order.action == COMMAND_RETAIN_HOLD || order.action == COMMAND_RETAIN_CHECK) {
+        apply__check_note(&held->checks, &order);
+    }
+    if (order.action == COMMAND_RETAIN_CHECKED) {
+        out->status = apply__check_complete(held, &order);
     }
     if (order.action == COMMAND_RETAIN_MOVE) { apply__hold_move(held, &order.hold); }
     if (order.action == COMMAND_RETAIN_FRONTIER) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //   follower: u64 id | u64 at | u64 until | varint fence | varint process | varint leased_until
-//             | u8 effects | slice owner | slice start | slice end | slice state
+//             | varint started | u8 effects | slice owner | slice start | slice end | slice state
 //   list:     varint count | follower*
 //   hold:     u64 as_of | u64 at | u64 journal | u8 is_exact
 #include "txn/command/command_follower.h"
@@ -21,6 +21,7 @@ void command_follower_encode(struct codec_writer *w, const struct command_follow
     codec_put_varint(w, self->fence);
     codec_put_varint(w, self->process);
     codec_put_varint(w, self->leased_until.v);
+    codec_put_varint(w, self->started.v);
     codec_put_u8(w, self->effects);
     codec_put_slice(w, self->owner);
     codec_put_slice(w, self->start);
@@ -35,6 +36,7 @@ void command_follower_decode(struct codec_reader *r, struct command_follower *ou
     out->fence = codec_get_varint(r);
     out->process = codec_get_varint(r);
     out->leased_until.v = codec_get_varint(r);
+    out->started.v = codec_get_varint(r);
     out->effects = command__get_bool(r);
     out->owner = codec_get_slice(r, COMMAND_FOLLOWER_OWNER_SIZE_MAX);
     out->start = codec_get_slice(r, SHARD_KEY_SIZE_MAX);

@@ -26,7 +26,8 @@ struct command_follower {
     uint64_t fence;
     uint64_t process;  // the only one that may save; 0 = any
     struct hlc_ts leased_until;
-    bool effects;  // it also needs the journal
+    struct hlc_ts started;  // when it was created, or last started over from position zero
+    bool effects;           // it also needs the journal
     struct slice owner;
     struct slice start;  // user keys
     struct slice end;
@@ -53,6 +54,20 @@ void command_followers_encode(struct codec_writer *w, const struct command_follo
 // Adds to the list. The caller ends it, also after an error of the reader.
 void command_followers_decode(struct codec_reader *r, struct command_followers *out);
 void command_followers_deinit(struct command_followers *self);
+
+// Reveals a shard that was reset to an older copy than the first shard's. A check visits every shard,
+// and is named by a timestamp of the first.
+struct command_checks {
+    struct hlc_ts seen;       // the latest check that has reached this shard
+    struct hlc_ts completed;  // first shard: the latest that has reached all
+    struct hlc_ts missed;     // the latest completed one that this shard lacked; first shard: any
+};
+
+// Returns whether a shard may have lost changes that the follower has read.
+static inline bool command_follower_is_undone(const struct command_follower *self,
+                                              const struct command_checks *checks) {
+    return !hlc_before(checks->missed, self->started);
+}
 
 // What a shard keeps for all followers together. All zero, it keeps nothing.
 struct command_hold {

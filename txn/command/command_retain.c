@@ -10,6 +10,7 @@
 //          | if it has HAS_RECEIPTS: u64 watermark | u64 awaited | u64 due
 //          | if it has RECEIPT_KEYS: u64 coarse | u64 widened | u64 purged
 //          | if it has HAS_HOLD: hold
+//          | if it has HAS_CHECKS: u64 seen | varint completed | varint missed
 #include "txn/command/command_retain.h"
 
 #include "dataplane/base/mem.h"
@@ -20,7 +21,7 @@
 enum { RETAIN_FORMAT = 0x28 };
 enum { RETAIN_FORMAT_EFFECTS = 0x2D, HAS_JOURNAL = 0x1000, CEDED = 0x2000, MERGED = 0x4000 };
 enum { HAS_GAPS = 0x8000, HAS_BACKUPS = 0x800, HAS_RECEIPTS = 0x400, RECEIPT_KEYS = 0x200 };
-enum { HAS_HOLD = 0x100 };
+enum { HAS_HOLD = 0x100, HAS_CHECKS = 0x80 };
 
 static bool has_hold(const struct command_retain *self) {
     return self->action == COMMAND_RETAIN_HOLD || self->action == COMMAND_RETAIN_MOVE;
@@ -139,23 +140,27 @@ bool command_pin_follows(const struct command_pin *self) {
     return slice_has_prefix(slice_from_string(self->owner), SLICE_LITERAL(SHARD_FOLLOW_PIN_OWNER));
 }
 
+static bool has_checks(const struct command_held *self) {
+    return (self->checks.seen.v | self->checks.completed.v | self->checks.missed.v) != 0;
+}
+
 bool command_held_is_used(const struct command_held *self) {
     return self->gc.v != 0 || self->pin_count > 0 || self->journal.imported.v != 0 || self->ceded ||
            self->merged.v != 0 || self->gaps.older_us != 0 || self->backup_count > 0 ||
-           self->receipts.are_used || self->hold.as_of.v != 0 ||
+           self->receipts.are_used || self->hold.as_of.v != 0 || has_checks(self) ||
            command_fence_is_used(&self->fence);
 }
 
 void command_held_encode(struct codec_writer *w, const struct command_held *self) {
     codec_put_u64(w, self->gc.v);
     command_fence_encode(w, &self->fence);
-    codec_put_varint(w, self->pin_count | (has_journal(self) ? HAS_JOURNAL : 0) |
-                            (self->ceded ? CEDED : 0) | (self->merged.v != 0 ? MERGED : 0) |
-                            (self->gaps.older_us != 0 ? HAS_GAPS : 0) |
-                            (self->backup_count > 0 ? HAS_BACKUPS : 0) |
-                            (self->receipts.are_used ? HAS_RECEIPTS : 0) |
-                            (self->receipts.have_keys ? RECEIPT_KEYS : 0) |
-                            (self->hold.as_of.v != 0 ? HAS_HOLD : 0));
+    codec_put_varint(
+        w, self->pin_count | (has_journal(self) ? HAS_JOURNAL : 0) | (self->ceded ? CEDED : 0) |
+               (self->merged.v != 0 ? MERGED : 0) | (self->gaps.older_us != 0 ? HAS_GAPS : 0) |
+               (self->backup_count > 0 ? HAS_BACKUPS : 0) |
+               (self->receipts.are_used ? HAS_RECEIPTS : 0) |
+               (self->receipts.have_keys ? RECEIPT_KEYS : 0) |
+               (self->hold.as_of.v != 0 ? HAS_HOLD : 0) | (has_checks(self) ? HAS_CHECKS : 0));
     for (uint32_t i = 0; i < self->pin_count; i++) {
         codec_put_u64(w, self->pins[i].id);
         codec_put_u64(w, self->pins[i].at.v);
@@ -184,14 +189,20 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
         codec_put_u64(w, self->receipts.purged.v);
     }
     if (self->hold.as_of.v != 0) { command_hold_encode(w, &self->hold); }
+    if (has_checks(self)) {
+        codec_put_u64(w, self->checks.seen.v);
+        codec_put_varint(w, self->checks.completed.v);
+        codec_put_varint(w, self->checks.missed.v);
+    }
 }
 
 void command_held_decode(struct codec_reader *r, struct command_held *out) {
     *out = (struct command_held){.gc = {codec_get_u64(r)}};
     command_fence_decode(r, &out->fence);
     const uint64_t head = codec_get_varint(r);
-    const uint64_t count = head & ~(uint64_t)(HAS_JOURNAL | CEDED | MERGED | HAS_GAPS |
-                                              HAS_BACKUPS | HAS_RECEIPTS | RECEIPT_KEYS | HAS_HOLD);
+    const uint64_t count =
+        head & ~(uint64_t)(HAS_JOURNAL | CEDED | MERGED | HAS_GAPS | HAS_BACKUPS | HAS_RECEIPTS |
+                           RECEIPT_KEYS | HAS_HOLD | HAS_CHECKS);
     out->ceded = (head & CEDED) != 0;
     if (count > COMMAND_PINS_MAX) { codec_fail(r); }
     if (r->status != STATUS_OK) { return; }
@@ -228,6 +239,11 @@ void command_held_decode(struct codec_reader *r, struct command_held *out) {
         out->receipts.purged.v = codec_get_u64(r);
     }
     if ((head & HAS_HOLD) != 0) { command_hold_decode(r, &out->hold); }
+    if ((head & HAS_CHECKS) != 0) {
+        out->checks.seen.v = codec_get_u64(r);
+        out->checks.completed.v = codec_get_varint(r);
+        out->checks.missed.v = codec_get_varint(r);
+    }
 }
 
 void command_held_deinit(struct command_held *self) {

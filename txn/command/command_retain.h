@@ -32,8 +32,12 @@ enum command_retain_action {
     COMMAND_RETAIN_LOOK_AT_HOLD,
     COMMAND_RETAIN_CLAIM,  // first shard: creates or takes over a follower; HOLD must follow
     COMMAND_RETAIN_SAVE,   // first shard: moves a claimed follower forward
-    COMMAND_RETAIN_HOLD,   // lowers the hold, and removes the pin with that id
+    COMMAND_RETAIN_HOLD,   // lowers the hold, removes the pin with that id, and acts as CHECK
     COMMAND_RETAIN_MOVE,   // replaces the hold with a copy of the first shard's
+    COMMAND_RETAIN_CHECK,  // notes the check `at`; `until_min` is the last completed one
+    // First shard: the check `at` is complete, and `until_min` is the latest that a shard has missed.
+    // Fails if that has undone the follower `id`.
+    COMMAND_RETAIN_CHECKED,
     COMMAND_RETAIN_ACTION_COUNT
 };
 
@@ -121,6 +125,7 @@ struct command_held {
     uint32_t backup_count;
     struct command_backup backups[COMMAND_BACKUPS_MAX];
     struct command_hold hold;
+    struct command_checks checks;
     struct command_followers followers;  // not part of the encoding
 };
 // Returns whether there is anything to store.

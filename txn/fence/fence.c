@@ -318,6 +318,7 @@ static void take_space(struct part *part, const struct command_space *space) {
         self->result.first = space->held.fence;
         command_backup_bequeath(self->config.keyspace, &space->held, &self->result.backups);
     }
+    self->result.missed = hlc_larger(self->result.missed, space->held.checks.missed);
     self->result.raised = self->result.raised || space->held.fence.raised;
     self->result.open = self->result.open || !space->held.fence.raised;
     if (self->round == ROUND_INSPECT) { summary_add(&self->summary, &space->held.fence); }

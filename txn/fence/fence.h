@@ -49,6 +49,7 @@ struct fence_result {
     uint32_t skipped;                // shards
     struct hlc_ts floor;             // that FLOOR has set
     struct hlc_ts latest;            // of the job's log entries
+    struct hlc_ts missed;            // the latest check that any shard has missed
     struct command_backups backups;  // that a swap copies; none unless the first shard answered
 };
 

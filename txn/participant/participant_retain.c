@@ -16,7 +16,23 @@ static const char *explain_follower(enum status st) {
     return texts[st];
 }
 
-static const char *explain(const struct command_retain *order, enum status st) {
+static const char *explain_loss(const struct command_held *held,
+                                const struct command_retain *order) {
+    const struct command_followers_item *item = command_followers_find(&held->followers, order->id);
+    if (item != NULL && command_follower_is_undone(&item->follower, &held->checks)) {
+        return "a shard was reset to older files, or has lost commits in an unsafe recovery";
+    }
+    return item == NULL &&
+                   (order->action == COMMAND_RETAIN_SAVE || order->action == COMMAND_RETAIN_CHECKED)
+               ? "its pin expired or was released"
+               : "the keyspace has no snapshot at that time, or was reset to older files";
+}
+
+static const char *explain(const struct command_held *held, const struct command_retain *order,
+                           enum status st) {
+    if (st == STATUS_SNAPSHOT_TOO_OLD && order->action >= COMMAND_RETAIN_CLAIM) {
+        return explain_loss(held, order);
+    }
     if (st == STATUS_SNAPSHOT_TOO_OLD) {
         return "at: the timestamp is older than the retention period, "
                "predates the keyspace, or falls within a restore; or the pin to renew is lost";
@@ -50,7 +66,8 @@ static struct command_space describe(struct participant_exec *self,
 
 void participant__answer_space(struct participant_exec *self, struct command_response *out) {
     const struct command_retain order = {self->retain.action, .id = self->retain.id};
-    const char *detail = explain(&order, out->status);
+    const char *detail =
+        explain(apply_held(self->participant->config.apply, self->shard), &order, out->status);
     if (detail != NULL) { out->detail = slice_from_string(detail); }
     if (out->status != STATUS_OK) { return; }
     const struct command_space space = describe(self, &order);

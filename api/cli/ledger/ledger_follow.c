@@ -129,9 +129,10 @@ static bool can_seal(const struct follower *self) {
 }
 
 static enum status history_gone(enum status st, struct err *err) {
-    return st != STATUS_SNAPSHOT_TOO_OLD
-               ? st
-               : err_set(err, st, "the cluster no longer has the changes after the last seal");
+    if (st == STATUS_SNAPSHOT_TOO_OLD) {
+        err_wrap(err, "the cluster no longer has the changes after the last seal");
+    }
+    return st;
 }
 
 static enum status choose_last(struct follower *self, struct err *err) {

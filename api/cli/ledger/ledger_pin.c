@@ -126,7 +126,8 @@ enum status ledger_pin_set(struct follower_record *record, const struct ledger_w
     const char *text = text_string(&state);
     const struct follower_position position = {at, LEDGER_PIN_OWNER, slice_from_string(text),
                                                .pin_owner =
-                                                   arena_format(LEDGER_PIN_OWNER " %s", text)};
+                                                   arena_format(LEDGER_PIN_OWNER " %s", text),
+                                               .checks = writer->tree->count > writer->head.count};
     const enum status st =
         out_present != NULL
             ? follower_claim(record, &position, retain_note_present, out_present, err)

@@ -78,6 +78,7 @@ static enum status set_record(const struct follower_record *self,
     request.ttl_ms = FOLLOWER_TTL_MS;
     request.claim = !self->is_claimed;
     request.resume = position->resumes;
+    request.check = position->checks;
     request.until_min = position->until_min;
     request.process = self->process;
     request.lease_ms = position->lease_ms;

@@ -35,6 +35,7 @@ struct follower_position {
     uint64_t previous;
     uint32_t lease_ms;
     bool resumes;
+    bool checks;
 };
 
 // Creates or takes over the record. `visit` may be NULL. It sees the keyspace's fences and the

@@ -4,6 +4,7 @@
 import json
 import pathlib
 import shutil
+import signal
 import subprocess
 import unittest
 
@@ -116,6 +117,77 @@ class FollowerTest(MergeCase):
         self.cli("pin", "release", self.name, "1")
         wait(lambda: self.gc(b"z") >= third, DEADLINE, "the release")
         self.check_replicas_agree()
+
+
+class PartialResetTest(unittest.TestCase):
+    """The second shard's node goes back to a copy of its files, and the first shard's keeps its own."""
+
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(2)).found(1)
+        self.folder = pathlib.Path(self.cluster.directory.name)
+        self.cluster.create("shop", 2, 1, splits=[b"m"])
+        self.run_cli("ledger", "keygen", "example.com/a", "--out", self.folder / "key")
+        leaders = [self.cluster.node_ids()[it.leader] for it in self.cluster.shards("shop", self.cluster.nodes[0])]
+        self.assertIsNot(*leaders)
+        self.victim = leaders[1]
+
+    def run_cli(self, *words, **more):
+        return cli(*map(str, words), address=self.cluster.addresses, **more)
+
+    def start(self, *words):
+        command = [LIGHTCONE, "--address", self.cluster.addresses, "--format", "json", *map(str, words)]
+        process = self.enterContext(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+        self.addCleanup(process.kill)
+        return process
+
+    def restart(self, change):
+        for node in self.cluster.nodes:
+            node.kill()
+        change(self.victim.data, self.folder / "copy")
+        for node in self.cluster.nodes:
+            node.start()
+        self.cluster.wait_until_whole(120)
+
+    def save(self, follower, key):
+        request = pb.CommitRequest(keyspace="shop", mutations=[put(key)])
+        timestamp = self.cluster.nodes[0].data_service.Commit(request, timeout=DEADLINE, wait_for_ready=True).timestamp
+        while int(json.loads(follower.stdout.readline())["saved_until"]) < timestamp:
+            pass
+
+    def test_a_backup_starts_a_new_chain_and_a_ledger_reports_a_gap(self):
+        ledger = "ledger", "follow", "shop", "--to", self.folder / "ledger", "--signing-key", self.folder / "key.key", "--once"
+        backup = "backup", "follow", "shop", "--to", self.folder / "backup", "--interval", "1s"
+        follower = self.start(*backup)
+        self.save(follower, b"z-kept")
+        self.run_cli(*ledger)
+        self.restart(shutil.copytree)
+        self.run_cli(*ledger)
+        self.save(follower, b"z-undone")
+        self.run_cli(*ledger)
+        self.assertEqual(len(list(self.folder.glob("backup/*/MANIFEST"))), 1)
+        follower.kill()
+        self.restart(lambda data, copy: (shutil.rmtree(data), shutil.move(copy, data)))
+        for _ in range(2):
+            self.assertRegex(self.run_cli(*ledger, check=False).stderr, "(?s)reset to older files.*--accept-gap")
+        self.run_cli(*ledger, "--accept-gap")
+        self.run_cli(*ledger)
+        self.save(self.start(*backup), b"z-new")
+        self.run_cli("backup", "restore", self.folder / "backup", "--into", "again")
+        self.assertEqual([json.loads(it)["key"] for it in self.run_cli("kv", "export", "again").stdout.splitlines()], ["z-kept", "z-new"])
+
+    def test_a_running_backup_notices_it_too(self):
+        follower = self.start("backup", "follow", "shop", "--to", self.folder / "backup", "--interval", "1s")
+        self.save(follower, b"z-kept")
+        self.victim.process.send_signal(signal.SIGSTOP)
+        shutil.copytree(self.victim.data, self.folder / "copy")
+        self.victim.process.send_signal(signal.SIGCONT)
+        self.save(follower, b"z-undone")
+        follower.send_signal(signal.SIGSTOP)
+        self.restart(lambda data, copy: (shutil.rmtree(data), shutil.move(copy, data)))
+        follower.send_signal(signal.SIGCONT)
+        self.save(follower, b"z-new")
+        self.run_cli("backup", "restore", self.folder / "backup", "--into", "again")
+        self.assertEqual([json.loads(it)["key"] for it in self.run_cli("kv", "export", "again").stdout.splitlines()], ["z-kept", "z-new"])
 
 
 class RebuildTest(unittest.TestCase):

@@ -47,15 +47,10 @@ enum status backup_follow_pin(struct backup_follow *self, uint64_t at, uint64_t 
     return follower_claim(&self->record, &position, retain_note_present, out_present, err);
 }
 
-static enum status renew_pin(struct backup_follow *self, retain_visit_fn visit, void *ctx,
-                             struct err *err) {
+enum status backup_follow_renew(struct backup_follow *self, struct err *err) {
     ARENA_SCOPE;
     const struct follower_position position = saved_position(self);
-    return explain(follower_save(&self->record, &position, visit, ctx, err), err);
-}
-
-enum status backup_follow_renew(struct backup_follow *self, struct err *err) {
-    return renew_pin(self, NULL, NULL, err);
+    return explain(follower_save(&self->record, &position, NULL, NULL, err), err);
 }
 
 // --- One segment
@@ -65,6 +60,7 @@ struct segment {
     struct backup_segment_writer writer;
     uint64_t resolved;
     uint64_t rows_with_others;
+    bool has_changes;
     bool deleted;      // another keyspace may have the name by now, so progress is not printed
     bool saves_state;  // of a home
 };
@@ -73,6 +69,7 @@ static void add_change(struct segment *self, const struct lc_row *row) {
     const struct slice state = self->saves_state ? lc_row_home_state(row) : SLICE_EMPTY;
     self->rows_with_others += lc_row_others(row, NULL, 0) > 0;
     if (row->key.size > 0) {
+        self->has_changes = true;
         backup_segment_add(&self->writer, BACKUP_ENTRY_ROW,
                            &(struct backup_row){row->key, row->value, row->version, row->type,
                                                 !row->found, lc_row_expires_at(row),
@@ -105,6 +102,7 @@ static enum status add_records(void *ctx, const struct fan_range *range, struct 
     enum status st = STATUS_OK;
     while ((st = records->next(records, &row, err)) == STATUS_OK && row.key.size > 0) {
         (void)pthread_mutex_lock(range->lock);
+        self->has_changes = true;
         backup_segment_add(&self->writer, BACKUP_ENTRY_RECORD, &row);
         (void)pthread_mutex_unlock(range->lock);
     }
@@ -124,6 +122,14 @@ static void add_fences(void *ctx, const Lightcone__V1__ShardRetainResponse *shar
                                                 .version = shard->fences[i]->after + 1,
                                                 .expires_at = until});
     }
+}
+
+// The first shard is fenced first. The renewal goes through its log, and so misses no fence.
+static enum status renew_and_add_fences(struct segment *self, struct err *err) {
+    ARENA_SCOPE;
+    struct follower_position position = saved_position(self->follow);
+    position.checks = self->has_changes;
+    return explain(follower_save(&self->follow->record, &position, add_fences, self, err), err);
 }
 
 // An unsafe recovery may have lost commits that the log has. Later ones must not be added to those.
@@ -184,8 +190,7 @@ void backup_follow_report(struct backup_follow *self) {
 static enum status finish(struct segment *self, struct err *err) {
     struct backup_follow *follow = self->follow;
     enum status st = fan_out(follow->session, add_records, self, err);
-    // The first shard is fenced first. The renewal goes through its log, and so misses no fence.
-    if (st == STATUS_OK) { st = renew_pin(follow, add_fences, self, err); }
+    if (st == STATUS_OK) { st = renew_and_add_fences(self, err); }
     if (st == STATUS_OK) { st = add_settings(self, err); }
     if (st == STATUS_OK) { st = backup_recorder_reach(follow->recorder, self->resolved, err); }
     if (st == STATUS_OK) { st = backup_segment_finish(&self->writer, self->resolved, err); }

@@ -757,19 +757,22 @@ class FenceInterval(_message.Message):
     def __init__(self, after: _Optional[int] = ..., before: _Optional[int] = ...) -> None: ...
 
 class Follower(_message.Message):
-    __slots__ = ["end", "fence", "start", "state"]
+    __slots__ = ["end", "fence", "start", "started", "state"]
     END_FIELD_NUMBER: _ClassVar[int]
     FENCE_FIELD_NUMBER: _ClassVar[int]
+    STARTED_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     end: bytes
     fence: int
     start: bytes
+    started: int
     state: bytes
-    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., fence: _Optional[int] = ..., state: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., fence: _Optional[int] = ..., state: _Optional[bytes] = ..., started: _Optional[int] = ...) -> None: ...
 
 class FollowerSetRequest(_message.Message):
-    __slots__ = ["claim", "keyspace_id", "lease_ms", "pin", "previous", "process", "resume", "ttl_ms", "until_min"]
+    __slots__ = ["check", "claim", "keyspace_id", "lease_ms", "pin", "previous", "process", "resume", "ttl_ms", "until_min"]
+    CHECK_FIELD_NUMBER: _ClassVar[int]
     CLAIM_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_MS_FIELD_NUMBER: _ClassVar[int]
@@ -779,6 +782,7 @@ class FollowerSetRequest(_message.Message):
     RESUME_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     UNTIL_MIN_FIELD_NUMBER: _ClassVar[int]
+    check: bool
     claim: bool
     keyspace_id: int
     lease_ms: int
@@ -788,7 +792,7 @@ class FollowerSetRequest(_message.Message):
     resume: bool
     ttl_ms: int
     until_min: int
-    def __init__(self, keyspace_id: _Optional[int] = ..., pin: _Optional[_Union[Pin, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., claim: bool = ..., resume: bool = ..., until_min: _Optional[int] = ..., process: _Optional[int] = ..., lease_ms: _Optional[int] = ..., previous: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace_id: _Optional[int] = ..., pin: _Optional[_Union[Pin, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., claim: bool = ..., resume: bool = ..., until_min: _Optional[int] = ..., process: _Optional[int] = ..., lease_ms: _Optional[int] = ..., previous: _Optional[int] = ..., check: bool = ...) -> None: ...
 
 class FollowerSetResponse(_message.Message):
     __slots__ = ["fences", "pin", "timestamp"]

@@ -203,6 +203,41 @@ static void test_an_idle_shard_moves_its_hold_only_for_a_reason(void **state) {
     assert_true(is_due(again));
 }
 
+static enum status check(enum command_retain_action action, uint64_t id, struct hlc_ts at,
+                         struct hlc_ts other) {
+    return apply_order((struct command_retain){action, at, id, .until_min = other});
+}
+
+static void test_a_shard_remembers_that_it_lacked_a_completed_check(void **state) {
+    (void)state;
+    const struct hlc_ts first = write_later(1);
+    const struct hlc_ts lost = write_later(1);
+    assert_int_equal(check(COMMAND_RETAIN_CHECK, 1, first, HLC_ZERO), STATUS_OK);
+    assert_int_equal(check(COMMAND_RETAIN_CHECK, 1, first, first), STATUS_OK);
+    assert_int_equal(held()->checks.missed.v, 0);
+    assert_int_equal(check(COMMAND_RETAIN_CHECK, 1, f.clock, lost), STATUS_OK);
+    assert_int_equal(check(COMMAND_RETAIN_CHECK, 2, f.clock, lost), STATUS_OK);
+    restart();
+    assert_int_equal(held()->checks.missed.v, lost.v);
+}
+
+static void test_a_missed_check_stops_the_earlier_followers_until_they_start_over(void **state) {
+    (void)state;
+    const struct hlc_ts at = write_later(1);
+    assert_int_equal(CLAIM(1, .at = at), STATUS_OK);
+    assert_int_equal(CLAIM(2, .at = at), STATUS_OK);
+    const struct hlc_ts lost = f.clock;
+    assert_int_equal(check(COMMAND_RETAIN_CHECKED, 2, lost, HLC_ZERO), STATUS_OK);
+    assert_int_equal(CLAIM(3, .at = at), STATUS_OK);
+    assert_int_equal(check(COMMAND_RETAIN_CHECKED, 3, f.clock, lost), STATUS_OK);
+    restart();
+    assert_int_equal(check(COMMAND_RETAIN_CHECKED, 1, f.clock, HLC_ZERO), STATUS_SNAPSHOT_TOO_OLD);
+    assert_int_equal(SAVE(2, .at = f.clock), STATUS_SNAPSHOT_TOO_OLD);
+    assert_int_equal(CLAIM(2, .at = f.clock), STATUS_SNAPSHOT_TOO_OLD);
+    assert_int_equal(CLAIM(.id = 2), STATUS_OK);
+    assert_int_equal(SAVE(2, .at = f.clock), STATUS_OK);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -214,6 +249,8 @@ int main(void) {
         TEST(test_a_keyspace_has_a_bounded_number_of_followers),
         TEST(test_a_copy_from_before_a_claim_releases_nothing),
         TEST(test_an_idle_shard_moves_its_hold_only_for_a_reason),
+        TEST(test_a_shard_remembers_that_it_lacked_a_completed_check),
+        TEST(test_a_missed_check_stops_the_earlier_followers_until_they_start_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
