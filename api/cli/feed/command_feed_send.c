@@ -100,6 +100,7 @@ static bool claim(struct feed *self) {
 }
 
 static bool save_if_due(struct feed *self) {
+    if (self->err.status != STATUS_OK) { return false; }
     if (!wait_is_over(&self->next_save)) { return true; }
     const uint32_t failures = self->cluster.failures;
     struct err err = {0};
@@ -115,6 +116,10 @@ static bool save_if_due(struct feed *self) {
 }
 
 // --- Sending
+
+static bool keep_lease(void *self) {
+    return !interrupt_came() && save_if_due(self);
+}
 
 // Saving renews the record, and stops a sender that was replaced.
 static bool idle(struct feed *self, uint32_t ms) {
@@ -184,6 +189,7 @@ static bool announce(struct feed *self) {
     self->announced = self->saved;
     for (uint32_t partition = 1; partition <= count; partition++) {
         json_t *event = change_json_event("resolved", self->announced);
+        feed__add_origin(&self->record, event);
         if (home != NULL) { cli_json_string(event, "home", home); }
         if (!add(self, SLICE_EMPTY, event, &(struct feed_event){.partition = partition})) {
             return false;
@@ -277,8 +283,25 @@ static enum status follow(struct feed *self, struct err *err) {
 
 // --- The command
 
+// Senders of release 0.5 needed no right to read their destination.
+static bool check_receiver(struct feed *self) {
+    struct err err = {0};
+    enum status st = STATUS_OK;
+    while (retry_is_transient(st = feed__check_receiver(&self->record, self->batch.sink, &err))) {
+        retry_fail(&self->receiver, &err);
+        if (!idle(self, (uint32_t)retry_delay_ms(&self->receiver))) { return false; }
+    }
+    if (st == STATUS_IO) {
+        cli_warn_always(self->cli, "a reset of all nodes would go unnoticed: %s", err.message);
+    } else if (st != STATUS_OK) {
+        self->err = err;
+    }
+    return self->err.status == STATUS_OK;
+}
+
 static void send_all(struct feed *self) {
     struct err err = {0};
+    if (!check_receiver(self)) { return; }
     // A former sender starts records until its next save, and none may follow ours.
     if (self->fence != NULL && sends_records(self) && !idle(self, 2 * SAVE_MS)) { return; }
     if (self->position.phase == FEED_SCANNING && !scan(self)) { return; }
@@ -350,6 +373,8 @@ static enum cli_exit run(struct cli *cli) {
     self->cli = self->cluster.cli = self->receiver.cli = cli;
     self->name = cli->args.operands[1];
     self->batch.timeout_ms = cli->timeout_ms;
+    self->batch.keep_lease = keep_lease;
+    self->batch.ctx = self;
     buf_init(&self->batch.bytes, TEXT_BUF_MAX);
     enum cli_exit exit = read_options(self);
     if (exit == CLI_OK) { exit = sink_open(cli, true, &self->batch.sink); }

@@ -32,6 +32,8 @@ struct feed_record {
     struct follower_record follower;
     const char *name;
     uint32_t lease_ms;  // of the next claim or save
+    uint64_t started;   // read-only: tells it from earlier feeds of its name; 0 = it has only pins
+    bool is_new;        // read-only: this process has created it
     uint64_t saved;     // private: the position in the cluster
 };
 void feed__record_init(struct feed_record *self, const struct session *session, const char *name,
@@ -47,6 +49,15 @@ NODISCARD enum status feed__advance(struct feed_record *self, const struct feed_
                                     struct err *err);
 NODISCARD enum status feed__store_reset(const struct session *session, const char *name,
                                         struct err *err);
+
+// --- Resets that no sender has witnessed
+
+// Adds the members to a `resolved` event that feed__check_receiver looks for.
+void feed__add_origin(const struct feed_record *self, json_t *event);
+// Compares a claimed record with the last `resolved` event at its destination. SNAPSHOT_TOO_OLD: the
+// nodes were reset since that event, and the feed is now marked. IO: the destination is unreadable.
+NODISCARD enum status feed__check_receiver(const struct feed_record *self, struct sink *sink,
+                                           struct err *err);
 
 // --- The size of a webhook's requests
 
@@ -89,6 +100,8 @@ struct feed_event {
 struct feed_batch {
     struct sink *sink;
     uint32_t timeout_ms;
+    bool (*keep_lease)(void *ctx);  // called while the receiver takes its time, until it fails
+    void *ctx;
     struct buf bytes;
     uint32_t count;
     uint32_t

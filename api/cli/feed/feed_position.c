@@ -18,6 +18,7 @@ struct stored {
     uint64_t id;
     struct feed_position position;  // the newest of any shard
     uint64_t fence;
+    uint64_t started;
     uint64_t gc;  // the highest threshold
 };
 
@@ -41,6 +42,7 @@ static void note_record(struct stored *self, const Lightcone__V1__Pin *pin) {
     const ProtobufCBinaryData state = pin->follower->state;
     self->position = (struct feed_position){.at = pin->at};
     self->fence = pin->follower->fence;
+    self->started = pin->follower->started;
     if (state.len == 0) { return; }
     self->position.phase = (enum feed_phase)state.data[0];
     feed__set_cursor(&self->position, slice_make(state.data + 1, state.len - 1));
@@ -128,7 +130,7 @@ static struct follower_position describe(const struct feed_record *self,
 }
 
 static enum status explain(const struct feed_record *self, bool must_exist, struct err *err) {
-    if (err->status == STATUS_INVALID_ARGUMENT && strstr(err->message, "another range") != NULL) {
+    if (err->status == STATUS_INVALID_ARGUMENT) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "feed %.40s follows another range of keys: repeat its --prefix, --start and "
                        "--end, or use a new name with `--after now --scan`",
@@ -137,12 +139,9 @@ static enum status explain(const struct feed_record *self, bool must_exist, stru
     if (err->status == STATUS_FAILED_PRECONDITION && self->follower.is_claimed) {
         return err_set(err, err->status, "another sender has taken over feed %.40s", self->name);
     }
-    if (err->status != STATUS_SNAPSHOT_TOO_OLD || strstr(err->message, "recovery") != NULL) {
-        return err->status;
-    }
-    return err_set(err, err->status, "%s",
-                   must_exist ? "its pin expired or was released"
-                              : "the keyspace has no snapshot at that time");
+    return err->status == STATUS_SNAPSHOT_TOO_OLD && must_exist && !self->follower.has_record
+               ? err_set(err, err->status, "its pin expired or was released")
+               : err->status;
 }
 
 // Leaves the position that the cluster has in *stored.
@@ -158,6 +157,7 @@ static enum status claim(struct feed_record *self, struct stored *stored, bool m
     }
     if (self->follower.is_claimed) { *stored = claimed; }
     self->saved = stored->position.at;
+    self->started = stored->started;
     return stored->position.phase == FEED_RESET
                ? err_set(err, STATUS_SNAPSHOT_TOO_OLD, FEED_RESET_TEXT)
                : STATUS_OK;
@@ -178,16 +178,16 @@ enum status feed__claim(struct feed_record *self, struct feed_position *position
     enum status st = check_name(self->name, err);
     if (st == STATUS_OK) { st = load(self, &stored, err); }
     if (st != STATUS_OK) { return st; }
-    const bool is_new = stored.position.phase == FEED_MISSING;
-    if (is_new && position->at == 0) {
+    self->is_new = stored.position.phase == FEED_MISSING;
+    if (self->is_new && position->at == 0) {
         return err_set(err, STATUS_NOT_FOUND,
                        "feed %.40s has no position: it is new, or its pin expired or was released, "
                        "or the keyspace was replaced; pass `--after now` or create a new job, with "
                        "--scan for the current rows",
                        self->name);
     }
-    if (is_new) { stored.position = *position; }
-    st = check_history(self->follower.session, &stored, is_new, err);
+    if (self->is_new) { stored.position = *position; }
+    st = check_history(self->follower.session, &stored, self->is_new, err);
     if (st == STATUS_OK) { st = claim(self, &stored, false, err); }
     if (st == STATUS_OK) { *position = stored.position; }
     return st;

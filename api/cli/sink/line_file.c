@@ -7,6 +7,7 @@
 // Static functions that return a bool set errno when they fail.
 #include "api/cli/sink/line_file.h"
 
+#include "api/cli/base/text.h"
 #include "api/cli/formats/output.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -21,7 +22,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-enum { LINE_SIZE_MAX = 32 << 20, BLANK_SIZE = 4096 };
+enum { LINE_SIZE_MAX = 32 << 20, BLANK_SIZE = 4096, TAIL_SIZE = 16 << 20 };
 #define MESSAGE_BEGIN SLICE_LITERAL("{\"topic\":")
 #define EVENT_BEGIN   SLICE_LITERAL("{\"kind\":")
 
@@ -176,6 +177,32 @@ int line_file_append(const char *path, struct slice lines) {
                          (about.st_size > 0 || output_sync_folder(path)) &&
                          write_lines(fd, lines) && flock(fd, LOCK_UN) == 0 && fdatasync(fd) == 0;
     const int error = is_done ? 0 : errno;
+    (void)close(fd);
+    return error;
+}
+
+static void find_last(struct slice lines, struct slice text, struct buf *out) {
+    const uint8_t *end = memrchr(lines.data, '\n', lines.size);
+    while (end != NULL) {
+        const uint8_t *before = memrchr(lines.data, '\n', (size_t)(end - lines.data));
+        const uint8_t *start = before != NULL ? before + 1 : lines.data;
+        if (memmem(start, (size_t)(end - start), text.data, text.size) != NULL) {
+            text_add(out, slice_make(start, (size_t)(end - start)));
+            return;
+        }
+        end = before;
+    }
+}
+
+int line_file_find_last(const char *path, struct slice text, struct buf *out) {
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) { return errno == ENOENT ? 0 : errno; }
+    uint8_t *tail = mem_alloc(TAIL_SIZE);
+    const off_t end = lseek(fd, 0, SEEK_END);
+    const ssize_t size = pread(fd, tail, TAIL_SIZE, end > TAIL_SIZE ? end - TAIL_SIZE : 0);
+    const int error = size < 0 ? errno : 0;
+    if (size > 0) { find_last(slice_make(tail, (size_t)size), text, out); }
+    mem_free(tail);
     (void)close(fd);
     return error;
 }

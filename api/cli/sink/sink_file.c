@@ -72,6 +72,12 @@ static void work(struct sink *sink) {
     buf_reset(&self->lines);
 }
 
+static enum status find_last(struct sink *sink, struct slice text, struct buf *out, struct err *err) {
+    const char *path = ((struct file *)sink)->options.target;
+    const int error = line_file_find_last(path, text, out);
+    return error == 0 ? STATUS_OK : err_set(err, STATUS_IO, "%s: %s", path, strerror(error));
+}
+
 static void destroy(struct sink *sink) {
     buf_deinit(&((struct file *)sink)->lines);
     mem_free(sink);
@@ -86,7 +92,7 @@ struct sink *sink_file(const struct sink_options *options, struct err *err) {
         return NULL;
     }
     struct file *self = mem_alloc(sizeof(*self));
-    self->sink = (struct sink){start, work, destroy, .takes_lines = true};
+    self->sink = (struct sink){start, work, destroy, .find_last = find_last, .takes_lines = true};
     self->options = *options;
     buf_init(&self->lines, TEXT_BUF_MAX);
     const int error = line_file_append(options->target, SLICE_EMPTY);

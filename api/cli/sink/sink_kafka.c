@@ -7,6 +7,7 @@
 #include "api/cli/base/system_ca.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/secrets.h"
+#include "api/cli/sink/kafka_tail.h"
 #include "api/cli/sink/kafka_token.h"
 #include "api/cli/sink/sink.h"
 #include "dataplane/base/mem.h"
@@ -278,6 +279,14 @@ static enum status count_partitions(struct sink *sink, uint32_t *out_count, stru
                        : rd_kafka_err2str(error));
 }
 
+// Listing the partitions gives the better message if the brokers are out of reach.
+static enum status find_last(struct sink *sink, struct slice text, struct buf *out, struct err *err) {
+    const struct kafka *self = (struct kafka *)sink;
+    const struct kafka_tail tail = {self->settings, self->topic, self->timeout_ms};
+    const enum status st = count_partitions(sink, &(uint32_t){0}, err);
+    return st == STATUS_OK ? kafka_tail_find(&tail, text, out, err) : st;
+}
+
 static void destroy(struct sink *sink) {
     struct kafka *self = (struct kafka *)sink;
     if (self->batched.handle != NULL) { rd_kafka_destroy(self->batched.handle); }
@@ -425,7 +434,7 @@ static enum status configure(struct kafka *self, const struct sink_options *opti
 
 struct sink *sink_kafka(const struct sink_options *options, struct err *err) {
     struct kafka *self = mem_alloc(sizeof(*self));
-    *self = (struct kafka){{start, work, destroy, .count_partitions = count_partitions},
+    *self = (struct kafka){{start, work, destroy, count_partitions, .find_last = find_last},
                            options->cli,
                            .settings = rd_kafka_conf_new()};
     if (configure(self, options, err) == STATUS_OK) { return &self->sink; }

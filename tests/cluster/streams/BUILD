@@ -8,10 +8,12 @@ cluster_suite(
     },
     slow = {
         "feed_test": [
+            "FeedTest.test_a_file_and_a_topic_reveal_a_reset_that_the_feed_slept_through",
             "FeedTest.test_a_former_sender_overwrites_no_newer_record",
             "FeedTest.test_a_hot_key_has_no_gap_after_a_rejection_or_a_timeout",
             "FeedTest.test_a_reader_that_locks_the_file_misses_nothing",
             "FeedTest.test_a_reset_of_all_nodes_ends_the_feed_for_good",
+            "FeedTest.test_a_sender_keeps_its_lease_during_a_slow_request",
             "FeedTest.test_a_stopped_feed_outlasts_the_retention_until_its_pin_is_released",
             "FeedTest.test_a_webhook_gets_every_change_through_kills_splits_and_merges",
             "FeedTest.test_an_interrupted_scan_resumes_where_it_stopped",
@@ -25,6 +27,7 @@ cluster_suite(
             "FollowerTest.test_a_second_sender_is_refused_until_the_first_is_gone",
             "FollowerTest.test_every_shard_follows_the_oldest_position_through_splits_and_merges",
             "FollowerTest.test_idle_followers_write_only_to_the_first_shard_and_are_not_audited",
+            "PartialResetTest",
             "RebuildTest",
         ],
         "outbox_test": [

@@ -515,6 +515,43 @@ class FeedTest(TopicCase):
         self.ends(sender, 1, "position is lost: all nodes were reset")
         self.ends(self.begin(), 1, "position is lost: all nodes were reset")
 
+    def test_a_file_and_a_topic_reveal_a_reset_that_the_feed_slept_through(self):
+        kafka, path = self.use_kafka(""), self.folder / "changes"
+        sinks = {"topic": self.sink, "file": ["--file", path], "unaffected": ["--file", path]}
+
+        def send(name):
+            return self.command("feed", "send", self.name, name, *sinks[name], "--after", self.start, "--prefix", name,
+                                stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+        def deliver(name, value):
+            self.write(*(b"%s%d" % (name.encode(), number) for number in range(200)), value=value.encode())
+            sender = send(name)
+            wait(lambda: sum(it.get("value") == value and it["key"].startswith(name)
+                             for it in lines(path) + [json.loads(it[2]) for it in kafka.read()]) >= 200, 60, "the changes")
+            self.stop(sender)
+        for name in sinks:
+            deliver(name, "kept")
+        self.restart_nodes(shutil.copytree)
+        deliver("topic", "undone")
+        deliver("file", "undone")
+        self.restart_nodes(lambda data, copy: (shutil.rmtree(data), shutil.move(copy, data)))
+        deliver("unaffected", "new")
+        for name in "topic", "file":
+            self.ends(send(name), 1, "position is lost: all nodes were reset")
+        path.unlink()
+        self.ends(send("file"), 1, "position is lost: all nodes were reset")
+
+    def test_a_sender_keeps_its_lease_during_a_slow_request(self):
+        arrived, released = threading.Event(), threading.Event()
+        self.addCleanup(released.set)
+        self.server.judge = lambda body: (arrived.set(), released.wait(90), 204)[-1]
+        first = self.begin("--timeout", "90s")
+        self.assertTrue(arrived.wait(60))
+        self.ends(self.begin(), 1, "another sender is running")
+        released.set()
+        self.reach(self.write(b"later"))
+        self.stop(first)
+
     def test_one_huge_commit_needs_little_memory(self):
         value, count = b"x" * (512 << 10), 600
         for number in range(count):
