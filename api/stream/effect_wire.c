@@ -43,6 +43,7 @@ void effect_wire_put(struct proto_writer *w, const char *topic,
     proto_put_uint(w, 5, tries);
     proto_put_fixed64(w, 6, row->buried.v);
     proto_put_bytes(w, 7, row->reason);
+    if (tries == 0) { proto_put_bytes(w, 8, row->periods); }  // both pack little-endian u64
     proto_close(w, waiting);
 }
 

@@ -23,6 +23,10 @@ bool catalog_auth_only_logs(const struct catalog *self) {
     return catalog_setting(self, CATALOG_KEY_AUTH) == 0;
 }
 
+uint64_t catalog_last_grant_id(const struct catalog *self) {
+    return self->access.last_grant;
+}
+
 uint32_t catalog_grant_count(const struct catalog *self) {
     return self->access.grant_count;
 }

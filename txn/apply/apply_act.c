@@ -3,6 +3,7 @@
 // store as it was before the entry, and its result is one byte: OK, NOT_FOUND, or ABORTED_RETRY for
 // a lock.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_backup.h"
 #include "txn/apply/apply_internal.h"
@@ -78,7 +79,7 @@ static void store_retries(struct acting *self, struct slice acts) {
         command_outbox_retry_encode(&w, row.txn, &act.retry);
         if (w.status != STATUS_OK) { FATAL("out of memory for an outbox message"); }
         engine_put_parts(self->apply->batch, ENGINE_EFFECT, outbox_key_encode(&act.effect, key),
-                         buf_slice(&self->head), row.encoded_emit);
+                         buf_slice(&self->head), row.tail);
     }
 }
 
@@ -92,18 +93,23 @@ static void bury(struct acting *self, const struct command_act *act) {
     codec_put_slice(&w, act->reason);
     codec_put_raw(&w, slice_make(row.txn.v, sizeof(row.txn.v)));
     if (w.status != STATUS_OK) { FATAL("out of memory for a dead letter"); }
-    apply__set_effect(self->apply, self->shard, &dead, buf_slice(&self->head), row.encoded_emit);
+    apply__set_effect(self->apply, self->shard, &dead, buf_slice(&self->head), row.tail);
 }
 
-static void send_back(const struct acting *self, struct command_effect effect) {
-    struct codec_reader r;
-    codec_reader_init(&r, self->record);
-    (void)codec_get_u64(&r);
-    (void)codec_get_slice(&r, COMMAND_REASON_SIZE_MAX);
-    if (r.status != STATUS_OK) { FATAL("cannot decode a dead letter"); }
+// The new position hides when the message was committed, which a restore has to know.
+static void send_back(struct acting *self, struct command_effect effect) {
+    struct command_outbox_row row;
+    if (command_outbox_record_decode(self->record, true, &row) != STATUS_OK) {
+        FATAL("cannot decode a dead letter");
+    }
+    struct codec_writer w = codec_rewrite(&self->head);
+    codec_put_raw(&w, slice_make(row.txn.v, sizeof(row.txn.v)));
+    if (self->apply->entry_version >= CLUSTER_VERSION_REQUEUES) {
+        command_outbox_periods_encode(&w, &row, effect.position.commit);
+    }
+    if (w.status != STATUS_OK) { FATAL("out of memory for an outbox message"); }
     if (!MUTANT(BACK_IN_PLACE)) { effect.position = self->position; }
-    apply__set_effect(self->apply, self->shard, &effect, SLICE_EMPTY,
-                      codec_get_raw(&r, codec_remaining(&r)));
+    apply__set_effect(self->apply, self->shard, &effect, buf_slice(&self->head), row.encoded_emit);
 }
 
 static enum status act_on(struct acting *self, const struct command_act *act) {

@@ -8,8 +8,9 @@
 #include <string.h>
 
 enum { ROW_NONE, ROW_WAITING, ROW_DEAD, ROW_KIND_COUNT };
-enum { RETRY_MARK = 0xFF };
-_Static_assert(COMMAND_OPS_MAX >> 8 < RETRY_MARK, "no emit starts with the mark");
+enum { PERIODS_MARK = 0xFE, RETRY_MARK = 0xFF };
+enum { PERIODS_SIZE_MAX = COMMAND_OUTBOX_PERIODS_MAX * COMMAND_OUTBOX_PERIOD_SIZE };
+_Static_assert(COMMAND_OPS_MAX >> 8 < PERIODS_MARK, "no emit starts with a mark");
 
 static void put_place(struct codec_writer *w, struct command_outbox_place place) {
     codec_put_slice(w, place.key);
@@ -70,8 +71,34 @@ enum status command_outbox_record_decode(struct slice record, bool dead,
         r = ahead;
         out->retry = command_retry_decode(&r);
     }
+    ahead = r;
+    out->tail = codec_get_raw(&ahead, codec_remaining(&ahead));
+    out->periods = SLICE_EMPTY;
+    ahead = r;
+    if (codec_get_u8(&ahead) == PERIODS_MARK) {
+        r = ahead;
+        out->periods = codec_get_slice(&r, PERIODS_SIZE_MAX);
+        if (out->periods.size == 0 || out->periods.size % COMMAND_OUTBOX_PERIOD_SIZE != 0) {
+            codec_fail(&r);
+        }
+    }
     out->encoded_emit = codec_get_raw(&r, codec_remaining(&r));
     return r.status == STATUS_OK ? command_emit_decode(out->encoded_emit, &out->emit) : r.status;
+}
+
+// LIMIT: a full list merges its two oldest periods. A restore to a time between them then takes the
+// message for pending.
+void command_outbox_periods_encode(struct codec_writer *w, const struct command_outbox_row *dead,
+                                   struct hlc_ts since) {
+    uint8_t all[PERIODS_SIZE_MAX + COMMAND_OUTBOX_PERIOD_SIZE];
+    const size_t size = dead->periods.size;
+    if (size > 0) { memcpy(all, dead->periods.data, size); }
+    codec_store_u64(all + size, since.v);
+    codec_store_u64(all + size + sizeof(since.v), dead->buried.v);
+    const size_t dropped = size == PERIODS_SIZE_MAX ? COMMAND_OUTBOX_PERIOD_SIZE : 0;
+    memmove(all + dropped, all, sizeof(since.v));
+    codec_put_u8(w, PERIODS_MARK);
+    codec_put_slice(w, slice_make(all + dropped, size + COMMAND_OUTBOX_PERIOD_SIZE - dropped));
 }
 
 void command_outbox_retry_encode(struct codec_writer *w, struct txn_id txn,

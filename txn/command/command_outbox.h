@@ -12,6 +12,8 @@
 enum {
     COMMAND_OUTBOX_EFFECTS_MAX = 10000,  // of a page
     COMMAND_OUTBOX_PAGE_SIZE = 1 << 20,  // the effect that passes it is the page's last
+    COMMAND_OUTBOX_PERIODS_MAX = 16,
+    COMMAND_OUTBOX_PERIOD_SIZE = 2 * sizeof(uint64_t),
 };
 
 // Where a page begins: behind this position of the key, then at the following keys.
@@ -39,14 +41,21 @@ struct command_outbox_row {
     struct hlc_ts buried;  // of a dead letter
     struct slice reason;
     struct command_retry retry;
+    // When a requeued message was pending before: pairs of u64 timestamps, from its commit on.
+    struct slice periods;
+    struct slice tail;  // the encoded periods and emit, which end the record
     struct slice encoded_emit;
     struct command_emit emit;
 };
-// A record is the id of the transaction, any retry state, and the encoded emit. That of a dead
-// letter has u64 buried and slice reason before these. Leaves `key` and `position` alone.
+// A record is the id of the transaction, any retry state, any periods, and the encoded emit. That
+// of a dead letter has u64 buried and slice reason before these. Leaves `key` and `position` alone.
 NODISCARD enum status command_outbox_record_decode(struct slice record, bool dead,
                                                    struct command_outbox_row *out);
-// Writes what precedes the emit in the record of a message that has failed.
+// Writes the periods of a dead letter that is requeued, including the one that began at `since`.
+// Needs CLUSTER_VERSION_REQUEUES.
+void command_outbox_periods_encode(struct codec_writer *w, const struct command_outbox_row *dead,
+                                   struct hlc_ts since);
+// Writes what precedes the tail in the record of a message that has failed.
 void command_outbox_retry_encode(struct codec_writer *w, struct txn_id txn,
                                  const struct command_retry *retry);
 

@@ -53,6 +53,7 @@ static void get_effect(struct codec_reader *key, struct slice value, struct comm
         return;
     }
     out->txn = row.txn;
+    out->periods = slice_make(row.tail.data, row.tail.size - row.encoded_emit.size);
     out->created = hlc_larger(out->position.commit, row.buried);
 }
 
@@ -88,6 +89,22 @@ enum status command_fact_decode(const struct command_record *record, struct comm
     }
     if (out->created.v == 0 || out->start.size > SHARD_USER_KEY_SIZE_MAX) { codec_fail(&r); }
     return codec_finish(&r);
+}
+
+void command_record_encode_without_periods(struct codec_writer *w,
+                                           const struct command_record *self,
+                                           const struct command_fact *fact) {
+    if (fact->periods.size == 0) {
+        command_record_encode(w, self);
+        return;
+    }
+    const size_t before = (size_t)(fact->periods.data - self->value.data);
+    const size_t after = self->value.size - before - fact->periods.size;
+    codec_put_slice(w, self->key);
+    codec_put_varint(w, before + after);
+    codec_put_raw(w, slice_make(self->value.data, before));
+    codec_put_raw(w, slice_make(fact->periods.data + fact->periods.size, after));
+    codec_put_varint(w, self->version.v);
 }
 
 static struct slice end_with(uint8_t *out, size_t size, struct slice key) {

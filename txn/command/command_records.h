@@ -41,6 +41,7 @@ struct command_fact {
     uint64_t request_hash;
     struct command_counters counters;
     struct command_origin origin;
+    struct slice periods;  // the part of a requeued message's value that encodes them
 };
 // CORRUPT, also for a removed record.
 NODISCARD enum status command_fact_decode(const struct command_record *record,
@@ -50,6 +51,10 @@ struct slice command_fact_key(const struct command_fact *self,
 // Returns the value of an outcome. That of an effect is its record in the outbox.
 struct slice command_fact_value(const struct command_fact *self,
                                 uint8_t out[COMMAND_FACT_VALUE_SIZE_MAX]);
+// Encodes the record from which the fact was decoded, as it would be without its periods.
+void command_record_encode_without_periods(struct codec_writer *w,
+                                           const struct command_record *self,
+                                           const struct command_fact *fact);
 // Returns whether a shard with these user keys needs it. An empty end is unbounded.
 bool command_fact_overlaps(const struct command_fact *self, struct slice start, struct slice end);
 

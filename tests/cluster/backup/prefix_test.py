@@ -147,14 +147,24 @@ class PrefixTest(PrefixCase):
         self.command(self.line + " --effects keep")
         self.assertEqual((self.texts(), self.messages(dead=True)), (RESTORED, set()))
 
+    # Regression: a requeue hid the commit of such a message.
+    def test_such_a_message_is_found_after_a_requeue(self):
+        self.txn("put acme/a spoilt", "emit mail receipt/1 stray")
+        self.undo(self.undo(self.good)["previous"])
+        self.refused(self.line, "receipt/1")
+
+    # Regression: only the last write of each row was checked.
     def test_such_a_message_is_found_after_the_history_is_gone(self):
         self.command("backup create KS --to DIR")
-        stray = self.txn("put acme/a spoilt", "emit mail receipt/1 stray")
+        self.txn("put acme/a stray", "emit mail receipt/1 stray")
+        spoilt = self.txn("put acme/a spoilt")
         self.command("keyspace alter KS --retention 10s")
-        wait(lambda: self.txn("put zulu/a 1") and self.command(f"kv get KS acme/a --at {stray}", check=False).returncode, 180, "garbage collection")
+        wait(lambda: self.txn("put acme 1") and self.command(f"kv get KS acme/a --at {spoilt}", check=False).returncode, 180, "garbage collection")
         line = "backup restore DIR --prefix acme/ --into KS --replace"
-        self.refused(line, "receipt/1")
-        self.command(line.replace("acme/", "zulu/"))
+        self.refused(line, "too old to check has a pending message outside the prefix, with key 'receipt/1'")
+        self.command(f"outbox skip KS mail receipt/1 {self.effects()[b'stray'][1]}")
+        self.txn("emit mail zulu/a recent")
+        self.command(line)
 
     def test_a_collection_is_restored_only_as_a_whole(self):
         with connect(f"lightcone://{self.node.rpc}/{self.name}") as db:

@@ -245,6 +245,30 @@ class SurvivalTest(ReplaceCase):
         self.assertEqual(self.undo(second)["requeued"], 1)
         self.assertEqual((set(self.effects()), set(self.effects(dead=True))), ({b"a", b"z"}, {b"b"}))
 
+    # Regression: a requeue counted as the message's commit, so the next restore to the same time dead-lettered it.
+    def test_a_requeued_message_is_pending_whenever_its_row_exists(self):
+        def restore(at, *keys):
+            self.undo(at)
+            self.assertEqual((set(self.rows()), set(self.effects()), set(self.effects(dead=True))), (set(keys), set(keys), {b"a", b"z"} - set(keys)))
+        self.command("outbox topics create KS mail")
+        first, second = (self.txn(f"put {key} 1", f"emit mail {key} {key}") for key in "az")
+        restore(first, b"a")
+        undone = self.txn("put a 2")
+        for at in second, second, undone, undone, second, first, second:
+            restore(at, b"a", *([b"z"] if at == second else []))
+        self.command("backup create KS --to DIR")
+        self.command("backup restore DIR --into KS-new")
+        request = pb.OutboxShowRequest(keyspace=self.name + "-new", topic="mail", start=b"z")
+        periods = rpc.OutboxStub(self.node.channel).Show(request, timeout=60).effects[0].earlier_periods
+        self.assertEqual((periods[0], len(periods)), (second, 6))
+        exports = (pb.RecordExportRequest(keyspace_id=self.keyspace_id, at=self.txn("put a 3"), earlier_periods=it) for it in (False, True))
+        self.assertEqual([periods[1].to_bytes(8, "little") in self.exported(it) for it in exports], [False, True])
+
+    def exported(self, request):
+        page = self.node.admin.RecordExport(request, timeout=60)
+        request.resume = page.resume
+        return page.records + (self.exported(request) if page.resume else b"")
+
     # Regression: an in-place restore from an old backup shortened the retention, which discarded history.
     def test_the_retention_never_shrinks(self):
         self.command("backup create KS --to DIR")

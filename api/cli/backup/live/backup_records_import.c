@@ -189,7 +189,11 @@ static enum status add(struct importing *self, const struct backup_row *row) {
     record.key = command_fact_key(&fact, key);
     struct codec_writer w;
     codec_writer_init(&w, &self->batch);
-    command_record_encode(&w, &record);
+    if (self->session->cluster_version >= CLUSTER_VERSION_REQUEUES) {
+        command_record_encode(&w, &record);
+    } else {
+        command_record_encode_without_periods(&w, &record, &fact);
+    }
     if (w.status != STATUS_OK) { return err_set(self->err, w.status, "out of memory"); }
     return self->batch.size >= BATCH_SIZE ? send_batch(self) : STATUS_OK;
 }

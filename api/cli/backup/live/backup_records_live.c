@@ -42,6 +42,7 @@ static enum status export_page(struct live *self, struct err *err) {
     request.after = self->after;
     request.at = self->at;
     request.origins = true;
+    request.earlier_periods = true;
     request.outcomes_after = self->backup != NULL ? self->backup->records.outcomes_after : 0;
     request.resume = (ProtobufCBinaryData){self->resume.size, self->resume.data};
     Lightcone__V1__RecordExportResponse *page =

@@ -57,11 +57,12 @@ enum status backup_prefix_check_staged(const struct backup_scope *range,
 
 // The pending messages whose keys are outside the range.
 struct outsiders {
-    const struct backup_scope *range;
+    const struct backup_prefix_check *check;
     struct keyset commits;
     uint64_t first;
     uint64_t last;
     uint64_t undone;  // one of those commits that has written in the range; 0 = none
+    bool is_suspect;  // or that may have, for all that the history shows
     struct err *err;
 };
 
@@ -73,26 +74,30 @@ static struct slice key_of(const Lightcone__V1__WaitingEffect *message) {
     return slice_make(message->effect->key.data, message->effect->key.len);
 }
 
+// Returns the commit of a message outside the range, or 0 if that commit is not undone.
+static uint64_t undone_commit_of(const struct outsiders *self,
+                                 const Lightcone__V1__WaitingEffect *it) {
+    const uint64_t commit = it->n_earlier_periods > 0 ? it->earlier_periods[0] : it->timestamp;
+    const bool is_inside = backup_scope_contains(self->check->range, key_of(it));
+    return !is_inside && commit > self->check->after ? commit : 0;
+}
+
 static void note_message(void *ctx, const char *topic, const Lightcone__V1__WaitingEffect *it) {
     struct outsiders *self = ctx;
+    const uint64_t commit = undone_commit_of(self, it);
     (void)topic;
-    if (backup_scope_contains(self->range, key_of(it))) { return; }
-    (void)keyset_add(&self->commits, bytes_of(&it->timestamp));
-    self->first = min_u64(self->first, it->timestamp);
-    self->last = max_u64(self->last, it->timestamp);
+    if (commit == 0) { return; }
+    (void)keyset_add(&self->commits, bytes_of(&commit));
+    self->first = min_u64(self->first, commit);
+    self->last = max_u64(self->last, commit);
 }
 
-static void note_version(struct outsiders *self, uint64_t version) {
-    if (keyset_has(&self->commits, bytes_of(&version))) { self->undone = version; }
-}
-
-// An `after` of 0 stands for the oldest retained change.
-static enum status search_history(struct outsiders *self, const struct session *target,
-                                  uint64_t after) {
-    const struct lc_watch_options options = {target->keyspace, backup_scope_start(self->range),
-                                             backup_scope_end(self->range), after,
-                                             .resolved_interval_ms = BACKUP_RESOLVED_INTERVAL_MS};
-    struct lc_watch *watch = lc_watch_open_with(target->client, &options, LC_WATCH_OLDEST);
+static enum status search_history(struct outsiders *self) {
+    const struct backup_prefix_check *check = self->check;
+    const struct lc_watch_options options = {
+        check->target->keyspace, backup_scope_start(check->range), backup_scope_end(check->range),
+        self->first - 1, .resolved_interval_ms = BACKUP_RESOLVED_INTERVAL_MS};
+    struct lc_watch *watch = lc_watch_open(check->target->client, &options);
     struct lc_changes changes = {0};
     enum status st = STATUS_OK;
     while (st == STATUS_OK && self->undone == 0 && changes.resolved < self->last) {
@@ -102,59 +107,43 @@ static enum status search_history(struct outsiders *self, const struct session *
             st = err_set(self->err, STATUS_UNAVAILABLE, "cannot read the history of the prefix");
         }
         for (uint32_t i = 0; st == STATUS_OK && i < changes.count; i++) {
-            note_version(self, changes.items[i].row.version);
+            const uint64_t version = changes.items[i].row.version;
+            if (keyset_has(&self->commits, bytes_of(&version))) { self->undone = version; }
         }
     }
     lc_watch_close(watch);
-    return st;
-}
-
-static enum status search_rows(struct outsiders *self, const struct session *target) {
-    struct backup_source *rows = backup_scope_open(self->range, target, NULL);
-    struct backup_row row = {0};
-    enum status st = STATUS_OK;
-    while (self->undone == 0 && (st = rows->next(rows, &row, self->err)) == STATUS_OK &&
-           row.key.size > 0) {
-        note_version(self, row.version);
-    }
-    rows->close(rows);
-    return st;
+    if (st != STATUS_SNAPSHOT_TOO_OLD) { return st; }
+    self->undone = self->first;
+    self->is_suspect = true;
+    return STATUS_OK;
 }
 
 static void refuse(void *ctx, const char *topic, const Lightcone__V1__WaitingEffect *it) {
     ARENA_SCOPE;
     struct outsiders *self = ctx;
-    if (backup_scope_contains(self->range, key_of(it))) { return; }
+    if (undone_commit_of(self, it) != self->undone) { return; }
     (void)err_set(self->err, STATUS_FAILED_PRECONDITION,
-                  "a commit to be undone has a pending message outside the prefix, with key %.50s "
-                  "in topic %.40s: wait for its delivery, remove it with `outbox skip`, or use "
-                  "--effects keep",
+                  "%s has a pending message outside the prefix, with key %.40s in topic %.30s: "
+                  "wait for its delivery, remove it with `outbox skip`, or use --effects keep",
+                  self->is_suspect ? "a commit too old to check" : "a commit to be undone",
                   key_quote(key_of(it)), topic);
 }
 
-// LIMIT: beyond the retention period, only the last write of each existing row is known.
 static enum status check_messages(const struct backup_prefix_check *check, struct err *err) {
-    struct outsiders self = {check->range, .first = UINT64_MAX, .err = err};
-    struct backup_effects pending = {check->name, check->after, check->until, .visit = note_message,
-                                     .ctx = &self};
+    struct outsiders self = {check, .first = UINT64_MAX, .err = err};
+    struct backup_effects pending = {check->name, max_u64(check->after, check->checked),
+                                     check->until, .visit = note_message, .ctx = &self};
     keyset_init(&self.commits);
     enum status st = backup_effects_amend(check->target, &pending, err);
-    if (st == STATUS_OK && self.last != 0) {
-        st = search_history(&self, check->target, self.first - 1);
-    }
-    if (st == STATUS_SNAPSHOT_TOO_OLD) {
-        st = search_rows(&self, check->target);
-        if (st == STATUS_OK) { st = search_history(&self, check->target, 0); }
-    }
+    if (st == STATUS_OK && self.last != 0) { st = search_history(&self); }
     keyset_deinit(&self.commits);
     if (st != STATUS_OK || self.undone == 0) { return st; }
-    struct backup_effects found = {check->name, self.undone - 1, self.undone, .visit = refuse,
-                                   .ctx = &self};
     // This stands if the message has been delivered meanwhile, since there may be others.
     (void)err_set(err, STATUS_FAILED_PRECONDITION,
                   "commits to be undone have pending messages outside the prefix: wait for their "
                   "delivery, or use --effects keep");
-    (void)!backup_effects_amend(check->target, &found, &(struct err){0});
+    pending.visit = refuse;
+    (void)!backup_effects_amend(check->target, &pending, &(struct err){0});
     return STATUS_FAILED_PRECONDITION;
 }
 

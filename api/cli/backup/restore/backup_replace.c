@@ -11,7 +11,6 @@
 #include "api/client/lightcone_stream.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/cluster_version.h"
-#include "dataplane/base/minmax.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_keyspace.h"
 
@@ -112,10 +111,14 @@ static enum status send_action(struct run *self, struct side *side,
 
 // Runs before the fence, and again under it for the commits in between.
 static enum status check_prefix(struct run *self) {
-    const struct backup_prefix_check check = {
-        &self->target.session,    self->spec->into,
-        range_of(self),           max_u64(self->checked, self->restore.plan.timestamp),
-        self->snapshot.timestamp, plans(self, BACKUP_PLAN_KEEP_EFFECTS)};
+    const struct backup_prefix_check check = {.target = &self->target.session,
+                                              .name = self->spec->into,
+                                              .range = range_of(self),
+                                              .after = self->restore.plan.timestamp,
+                                              .until = self->snapshot.timestamp,
+                                              .keeps_messages =
+                                                  plans(self, BACKUP_PLAN_KEEP_EFFECTS),
+                                              .checked = self->checked};
     if (aborts(self)) { return STATUS_OK; }
     const enum status st = backup_prefix_check(&check, &self->err);
     self->checked = self->snapshot.timestamp;

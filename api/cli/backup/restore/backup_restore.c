@@ -266,8 +266,9 @@ static enum status check_kind(struct restoring *self, uint32_t target, bool to_h
 // Limits the sources to the prefix, and checks what can be known before anything is written.
 static enum status narrow(struct restoring *self) {
     const struct backup_restore *spec = self->spec;
-    const struct backup_prefix_check check = {&self->target,       spec->into, &spec->range,
-                                              spec->of->timestamp, UINT64_MAX, spec->keep_effects};
+    const struct backup_prefix_check check = {&self->target, spec->into,
+                                              &spec->range,  spec->of->timestamp,
+                                              UINT64_MAX,    .keeps_messages = spec->keep_effects};
     struct backup_row first = {0};
     self->narrowed = *spec;
     self->narrowed.rows = backup_scope_rows(&spec->range, spec->rows);

@@ -99,10 +99,11 @@ struct backup_prefix_check {
     uint64_t after;
     uint64_t until;
     bool keeps_messages;
+    uint64_t checked;  // the `until` of an earlier check that has passed; 0 = none
 };
 
-// FAILED_PRECONDITION: the range cuts through a collection with indexes, or an undone commit has a
-// pending message outside it.
+// FAILED_PRECONDITION: the range cuts through a collection with indexes, or a pending message
+// outside it is from an undone commit, or from one that is older than the range's history.
 NODISCARD enum status backup_prefix_check(const struct backup_prefix_check *self, struct err *err);
 // FAILED_PRECONDITION: the staged rows include the indexes of a partial collection.
 NODISCARD enum status backup_prefix_check_staged(const struct backup_scope *range,

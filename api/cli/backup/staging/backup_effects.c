@@ -18,10 +18,21 @@ static bool revives(const struct backup_effects *effects) {
     return effects->amendment == LIGHTCONE__V1__AMENDMENT__AMENDMENT_BACK;
 }
 
+static bool was_pending(const Lightcone__V1__WaitingEffect *it, uint64_t at) {
+    for (size_t i = 0; i + 1 < it->n_earlier_periods; i += 2) {
+        if (it->earlier_periods[i] <= at && at < it->earlier_periods[i + 1]) { return true; }
+    }
+    return it->timestamp <= at && (it->buried == 0 || at < it->buried);
+}
+
+// The commit's time is not enough: a restore to a time when it was undone has to undo it again.
 static bool is_chosen(const struct backup_effects *effects,
                       const Lightcone__V1__WaitingEffect *it) {
-    if (it->timestamp <= effects->after || it->timestamp > effects->until) { return false; }
-    return !revives(effects) || (it->buried > effects->until && strcmp(it->reason, UNDONE) == 0);
+    if (revives(effects)) {
+        return was_pending(it, effects->until) && strcmp(it->reason, UNDONE) == 0;
+    }
+    return it->timestamp > effects->after && it->timestamp <= effects->until &&
+           !was_pending(it, effects->after);
 }
 
 static enum status amend_page(const struct session *session, struct backup_effects *effects,

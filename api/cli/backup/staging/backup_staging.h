@@ -305,8 +305,9 @@ bool backup_revisions_equal(const struct backup_row *a, const struct backup_row 
 // --- What an in-place restore does to the outbox.
 // Invariants: it may be repeated. An amendment expects a fenced keyspace.
 
-// The pending effects of all topics that were committed in (after, until]. With AMENDMENT_BACK,
-// those that a restore after `until` has made dead letters. With AMENDMENT_DROP, all dead letters.
+// The effects of all topics that were not pending at `after`, and have been since `until` or
+// earlier. With AMENDMENT_BACK, those that were pending at `until`, and that a restore has made
+// dead letters. With AMENDMENT_DROP, all dead letters.
 struct backup_effects {
     const char *keyspace;
     uint64_t after;

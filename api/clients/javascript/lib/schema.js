@@ -556,6 +556,7 @@ message WaitingEffect {
   uint32 tries = 5;
   fixed64 buried = 6;
   string reason = 7;
+  repeated fixed64 earlier_periods = 8;
 }
 message OutboxShowResponse {
   repeated WaitingEffect effects = 1;

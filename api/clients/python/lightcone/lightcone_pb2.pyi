@@ -861,12 +861,14 @@ class GrantListRequest(_message.Message):
     def __init__(self, user: _Optional[str] = ..., require_fresh: bool = ...) -> None: ...
 
 class GrantListResponse(_message.Message):
-    __slots__ = ["auth_version", "grants"]
+    __slots__ = ["auth_version", "grants", "last_id"]
     AUTH_VERSION_FIELD_NUMBER: _ClassVar[int]
     GRANTS_FIELD_NUMBER: _ClassVar[int]
+    LAST_ID_FIELD_NUMBER: _ClassVar[int]
     auth_version: int
     grants: _containers.RepeatedCompositeFieldContainer[Grant]
-    def __init__(self, grants: _Optional[_Iterable[_Union[Grant, _Mapping]]] = ..., auth_version: _Optional[int] = ...) -> None: ...
+    last_id: int
+    def __init__(self, grants: _Optional[_Iterable[_Union[Grant, _Mapping]]] = ..., auth_version: _Optional[int] = ..., last_id: _Optional[int] = ...) -> None: ...
 
 class GrantRemoveRequest(_message.Message):
     __slots__ = ["id", "user"]
@@ -2181,20 +2183,22 @@ class ReadSpan(_message.Message):
     def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
 
 class RecordExportRequest(_message.Message):
-    __slots__ = ["after", "at", "keyspace_id", "origins", "outcomes_after", "resume"]
+    __slots__ = ["after", "at", "earlier_periods", "keyspace_id", "origins", "outcomes_after", "resume"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     AT_FIELD_NUMBER: _ClassVar[int]
+    EARLIER_PERIODS_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     ORIGINS_FIELD_NUMBER: _ClassVar[int]
     OUTCOMES_AFTER_FIELD_NUMBER: _ClassVar[int]
     RESUME_FIELD_NUMBER: _ClassVar[int]
     after: int
     at: int
+    earlier_periods: bool
     keyspace_id: int
     origins: bool
     outcomes_after: int
     resume: bytes
-    def __init__(self, keyspace_id: _Optional[int] = ..., after: _Optional[int] = ..., at: _Optional[int] = ..., outcomes_after: _Optional[int] = ..., resume: _Optional[bytes] = ..., origins: bool = ...) -> None: ...
+    def __init__(self, keyspace_id: _Optional[int] = ..., after: _Optional[int] = ..., at: _Optional[int] = ..., outcomes_after: _Optional[int] = ..., resume: _Optional[bytes] = ..., origins: bool = ..., earlier_periods: bool = ...) -> None: ...
 
 class RecordExportResponse(_message.Message):
     __slots__ = ["inexact", "records", "resume"]
@@ -3455,8 +3459,9 @@ class TxnWhyResponse(_message.Message):
     def __init__(self, node: _Optional[int] = ..., hlc: _Optional[int] = ..., holders: _Optional[_Iterable[_Union[TxnHolder, _Mapping]]] = ..., waits: _Optional[_Iterable[_Union[TxnWaiter, _Mapping]]] = ..., driven: _Optional[_Iterable[_Union[TxnDriven, _Mapping]]] = ..., records: _Optional[_Iterable[_Union[TxnRecord, _Mapping]]] = ..., shard_count: _Optional[int] = ..., held: _Optional[_Iterable[_Union[TxnHeldKey, _Mapping]]] = ...) -> None: ...
 
 class WaitingEffect(_message.Message):
-    __slots__ = ["buried", "effect", "id", "position", "reason", "timestamp", "tries"]
+    __slots__ = ["buried", "earlier_periods", "effect", "id", "position", "reason", "timestamp", "tries"]
     BURIED_FIELD_NUMBER: _ClassVar[int]
+    EARLIER_PERIODS_FIELD_NUMBER: _ClassVar[int]
     EFFECT_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
@@ -3464,13 +3469,14 @@ class WaitingEffect(_message.Message):
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
     TRIES_FIELD_NUMBER: _ClassVar[int]
     buried: int
+    earlier_periods: _containers.RepeatedScalarFieldContainer[int]
     effect: Effect
     id: str
     position: str
     reason: str
     timestamp: int
     tries: int
-    def __init__(self, effect: _Optional[_Union[Effect, _Mapping]] = ..., position: _Optional[str] = ..., id: _Optional[str] = ..., timestamp: _Optional[int] = ..., tries: _Optional[int] = ..., buried: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
+    def __init__(self, effect: _Optional[_Union[Effect, _Mapping]] = ..., position: _Optional[str] = ..., id: _Optional[str] = ..., timestamp: _Optional[int] = ..., tries: _Optional[int] = ..., buried: _Optional[int] = ..., reason: _Optional[str] = ..., earlier_periods: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class WatchRequest(_message.Message):
     __slots__ = ["after", "allow_deleted", "atomic_restores", "cursor", "cursors", "end", "expirations", "home_state", "initial", "keyspace", "keyspace_id", "old_values", "oldest", "raw", "resolved_interval_ms", "start", "types", "writers"]

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Effects of one shard: when they are there, in which order, and which commit may consume one.
+#include "dataplane/base/cluster_version.h"
+#include "dataplane/base/minmax.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/command/command_act.h"
 #include "txn/outbox/outbox.h"
@@ -249,6 +251,38 @@ static void test_dead_letter_outlives_answers_and_goes_back_once_to_the_end(void
     assert_string_equal(dead(), "");
 }
 
+// The row is valid until the next request.
+static struct command_outbox_row first_waiting(void) {
+    struct command_outbox_row row;
+    struct codec_reader r;
+    (void)waiting();
+    codec_reader_init(&r, buf_slice(&message));
+    assert_true(command_outbox_next(&r, &row));
+    return row;
+}
+
+// Retries and dead-lettering rewrite the record, and a full list loses neither of its ends.
+static void test_requeued_message_keeps_its_commit_and_latest_periods(void **state) {
+    (void)state;
+    const struct hlc_ts commit = fixture_run(&f, 1, OPS(EMIT("a", "1bad", 0))).timestamp;
+    for (size_t count = 1; count <= COMMAND_OUTBOX_PERIODS_MAX + 2; count++) {
+        const struct hlc_ts at = first_waiting().position.commit;
+        assert_int_equal(act(COMMAND_RETRY, at), STATUS_OK);
+        assert_int_equal(act(COMMAND_REFUSED, at), STATUS_OK);
+        assert_int_equal(act(COMMAND_BACK, at), STATUS_OK);
+        const struct slice periods = first_waiting().periods;
+        const size_t kept = fixture_version >= CLUSTER_VERSION_REQUEUES
+                                ? min_u64(count, COMMAND_OUTBOX_PERIODS_MAX)
+                                : 0;
+        assert_int_equal(periods.size, kept * COMMAND_OUTBOX_PERIOD_SIZE);
+        if (kept == 0) { continue; }
+        assert_int_equal(codec_load_u64(periods.data), commit.v);
+        assert_int_equal(codec_load_u64(periods.data + periods.size - COMMAND_OUTBOX_PERIOD_SIZE),
+                         at.v);
+    }
+    assert_string_equal(waiting(), "1bad ");
+}
+
 static void test_burial_and_the_way_back_respect_what_is_prepared(void **state) {
     (void)state;
     const struct hlc_ts at = fixture_run(&f, 1, OPS(EMIT("a", "1bad", 0))).timestamp;
@@ -293,6 +327,8 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(
             test_dead_letter_outlives_answers_and_goes_back_once_to_the_end, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_requeued_message_keeps_its_commit_and_latest_periods,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_burial_and_the_way_back_respect_what_is_prepared,
                                         setup, teardown),
     };
