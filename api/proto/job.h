@@ -64,3 +64,5 @@ const char *proto_job_runner_advice(const char *regions, char out[ERR_MESSAGE_SI
 #define PROTO_JOB_LOCK   "job/lock/"    // an election, whose text names the runner
 #define PROTO_JOB_STATUS "job/status/"  // a JobStatus
 #define PROTO_JOB_PINS   "pins/"        // not read by nodes
+// Followed by the hash of a signing key instead: the last checkpoint that a job has signed with it.
+#define PROTO_JOB_LEDGER "ledger/"

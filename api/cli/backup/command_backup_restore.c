@@ -62,6 +62,7 @@ static struct backup_restore spec_of(const struct args *args) {
     return (struct backup_restore){
         .previews = args_flag(args, "plan"),
         .ignore_policy = args_flag(args, "ignore-policy"),
+        .trusts_grants = args_flag(args, "grants"),
         .strict = args_flag(args, "strict"),
         .into = args_text(args, "into"),
         .replicas = (uint32_t)args_number(args, "replicas"),
@@ -377,6 +378,9 @@ static const char *misuse_of(const struct args *args, const struct backup_restor
     if (spec->allow_empty && !has_prefix && strcmp(args_text(args, "from"), "live") != 0) {
         return "--allow-empty requires --from live or --prefix";
     }
+    if (spec->trusts_grants && strcmp(args_text(args, "from"), "live") == 0) {
+        return "--grants cannot be used with --from live";
+    }
     if (!spec->replace &&
         (spec->swap || args_flag(args, "include-locks") || args_has(args, "effects"))) {
         return "--swap, --include-locks and --effects require --replace";
@@ -529,6 +533,10 @@ static const struct args_option options[] = {
      .kind = ARGS_FLAG,
      .help = "with --all --until: restore a keyspace whose log ends earlier to the end of its log, "
              "and exit with code 4"},
+    {.name = "grants",
+     .kind = ARGS_FLAG,
+     .help = "restore another cluster's newest saved grants even if their keyspace was deleted, or "
+             "this cluster has removed grants"},
     {.name = "tokens",
      .kind = ARGS_FLAG,
      .help = "with --all: also restore the newest saved access tokens, even if they were revoked "

@@ -48,6 +48,7 @@ lightcone_cc_library(
         "//api/cli/formats",
         "//api/cli/session",
         "//api/client",
+        "//api/proto:job",
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/hlc",

@@ -4,6 +4,7 @@
 #include "api/cli/ledger/ledger.h"
 #include "api/cli/ledger/ledger_internal.h"
 #include "api/cli/session/call.h"
+#include "api/proto/job.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/codec/codec.h"
 
@@ -14,7 +15,7 @@ enum { ROW_SIZE = sizeof(uint64_t) + LEDGER_HASH_SIZE };
 static struct slice key_of(const struct ledger_key *key) {
     char id[2 * LEDGER_HASH_SIZE + 1];
     (void)hex_format(key->id.bytes, LEDGER_HASH_SIZE, id);
-    return slice_from_string(arena_format("ledger/%s", id));
+    return slice_from_string(arena_format(PROTO_JOB_LEDGER "%s", id));
 }
 
 // A stale list is enough, so a ledger can start while the catalog is unavailable.

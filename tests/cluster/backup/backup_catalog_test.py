@@ -690,6 +690,70 @@ class AccessTest(CatalogCase):
         self.assertEqual(self.restore_all(before)[0]["shop"], "before")
         self.assertEqual([user for user, keyspace in self.grants(self.target) if keyspace == "shop"], ["app"])
 
+    # Regression: a second restore brought back the grants and the `auth` setting that the new cluster had since withdrawn.
+    def test_another_restore_adds_no_access_that_the_target_has_removed(self):
+        def restore(*words, code):
+            return self.cli("backup", "restore", self.saved, *words, code=code, node=target)
+        self.create("shop")
+        for words in ("boss", "admin"), ("fired", "operator"), ("fired", "reader", "shop"):
+            self.cli("grant", "add", *words)
+        self.cli("cluster", "settings", "auth=log")
+        self.cli("backup", "create", "--all", "--to", self.saved)
+        target = self.enterContext(Cluster(1)).found().nodes[0]
+        self.assertIn("setting auth: log", restore("--all", code=0).stdout)
+        self.cli("cluster", "settings", "auth=on", node=target)
+        self.assertNotIn("setting auth", restore("--all", "--resume", code=0).stdout)
+        self.cli("grant", "remove", "fired", node=target)
+        for words in ("--all", "--resume"), ("--all", "--replace"), ("--into", "copy"):
+            errors = restore(*words, code=4).stderr
+            self.assertEqual((self.grants(target), "grant of fired" in errors, "grant of boss" in errors), ([("boss", "")], True, False))
+        restore("--into", "trusted", "--grants", code=0)
+        self.assertEqual(self.grants(target), [("boss", ""), ("fired", "trusted")])
+
+    # Regression: it got the grants that it had at its deletion, including those removed later.
+    def test_a_deleted_keyspace_gets_no_grants_in_another_cluster(self):
+        for source in "log", "backup":
+            with self.subTest(source):
+                self.setUp()
+                self.create("shop", "wiki")
+                self.cli("grant", "add", "fired", "reader", "shop")
+                self.cli("grant", "add", "app", "reader", "wiki")
+                first = self.ask("backup", "create", "--all", "--to", self.saved)["id"]
+                follower = Follower(self, "--all").saves("shop") if source == "log" else None
+                self.delete("shop")
+                if follower:
+                    follower.says("keyspace shop was deleted")
+                    follower.stop()
+                self.cli("grant", "remove", "fired")
+                if not follower:
+                    self.cli("backup", "create", "--all", "--to", self.saved)
+                target = self.enterContext(Cluster(1)).found().nodes[0]
+                line = "backup", "restore", self.saved, "--all", "--backup", first
+                self.assertIn("shop was deleted", self.cli(*line, code=4, node=target).stderr)
+                self.assertEqual((self.cli("kv", "get", "shop", "k", node=target).stdout.strip(), self.grants(target)), ("shop", [("app", "wiki")]))
+                self.cli("backup", "restore", self.saved, "--keyspace", "shop", "--into", "trusted", "--grants", node=target)
+                self.assertIn(("fired", "trusted"), self.grants(target))
+
+
+class DamagedNamesTest(CatalogCase):
+    # Regression: the restore took the keyspace that had the name before, and exited with 0.
+    def test_no_keyspace_is_chosen_by_an_outdated_name(self):
+        self.create("blue", "green")
+        follower = Follower(self, "--all").saves("blue").saves("green")
+        self.rename("blue", "old")
+        self.rename("green", "blue")
+        follower.saves("blue", self.write("blue", "newest")).stop()
+        self.assertEqual(self.restore("blue", "latest")[0], "newest")
+        last = max(self.saved.glob("catalog.*/names-*"))
+        for damage in flip, pathlib.Path.unlink:
+            with self.subTest(damage.__name__):
+                damage(last)
+                self.assertIn(last.name, self.refusal("blue", "latest"))
+                self.restore_all("latest", code=4)
+        backup, = (it for it in self.backups() if it.startswith("green"))
+        self.cli("backup", "restore", self.saved, "--backup", backup, "--until", "latest", "--into", "chosen")
+        self.assertEqual(self.cli("kv", "get", "chosen", "k").stdout.strip(), "newest")
+
 
 # Regression: a new cluster got older grants and tokens instead, and the restore exited with 0.
 class DamagedAccessTest(CatalogCase):
@@ -738,6 +802,14 @@ class DamagedAccessTest(CatalogCase):
         self.assertEqual((self.cli("kv", "get", "copy", "k", node=target).stdout.strip(), self.grants(target)), ("before", []))
         self.cli(*line)  # the source's cluster knows which grants are current
         self.assertEqual([user for user, keyspace in self.grants(self.node) if keyspace == "copy"], ["app"])
+
+    def test_the_newest_rules_are_deleted(self):
+        follower = Follower(self, "--all").saves("shop").saves("wiki")
+        self.revoke()
+        follower.saves("shop", self.write("shop", "after")).stop()
+        for path in sorted(self.saved.glob("catalog.*/access-*"))[1:]:
+            path.unlink()
+        self.assertEqual(self.recover("--until", "latest", code=4), ([("app", "shop"), ("app", "wiki")], 0, {}))
 
     def test_damage_in_a_later_backup(self):
         first = self.ask("backup", "create", "--all", "--to", self.saved)["id"]

@@ -8,7 +8,7 @@ import subprocess
 import time
 
 import grpc
-from cluster import LIGHTCONE, wait
+from cluster import LIGHTCONE, Cluster, wait
 from runner_case import JobCase, children, is_alive
 from scrape import series
 from stubs import pb, restore_id
@@ -264,6 +264,18 @@ class CommandsTest(JobCase):
         shutil.copy(self.folder / "first/checkpoint", self.folder / "published")
         self.cli(f"{create}/first --since published --accept-gap")
         self.catch_up("ledger")
+
+    # Regression: a restored cluster did not know what the key had signed.
+    def test_a_key_keeps_its_ledger_in_a_restored_cluster(self):
+        self.runner()
+        self.cli(f"job create ledger ledger --keyspace shop --signing-key shop.key --interval 1s --to {self.folder}/first")
+        self.catch_up("ledger")
+        self.cli("job delete ledger")
+        self.cli(f"backup create --all --to {self.folder}/saved")
+        self.node = self.enterContext(Cluster(1)).found().nodes[0]
+        for option in "", "--resume":
+            self.cli(f"backup restore {self.folder}/saved --all {option}")
+        self.assertIn("would fork", self.cli(f"ledger follow shop --once --signing-key {self.folder}/shop.key --to {self.folder}/second", 1))
 
     def create_each_kind(self):
         self.create_feed()

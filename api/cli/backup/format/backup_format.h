@@ -452,6 +452,7 @@ NODISCARD enum status backup_log_reader_read(struct backup_log_reader *self,
 
 // --- The catalog of a cluster over time, as `backup follow` has seen it.
 // Invariants: each file is a complete snapshot of one kind, so losing one does not affect others.
+//             A deleted one counts as unreadable, unless release 0.5 or an older one wrote it.
 // Ownership:  the caller drops the snapshots that it gets, whatever the status.
 // See:        tests/cluster/backup/backup_catalog_test.py
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //   catalog.CLUSTER/KIND-TIMESTAMP     hexadecimal; JSON, like a manifest
+//                   saved-KIND-TIMESTAMP   empty; written next, so that a lost snapshot is noticed
 //
 // The folder has no manifest, so older releases ignore it.
 #include "api/cli/backup/format/backup_format.h"
@@ -8,6 +9,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define MARKER_PREFIX "saved-"
 
 struct place {
     char folder[BACKUP_NAME_SIZE];
@@ -30,6 +33,12 @@ static uint64_t time_of(const struct backup_history *self, const char *file) {
     return strcmp(path_of(self, timestamp, &place).file, file) == 0 ? timestamp : 0;
 }
 
+// Likewise, for a snapshot or its marker.
+static uint64_t time_of_either(const struct backup_history *self, const char *file) {
+    const size_t size = strlen(MARKER_PREFIX);
+    return time_of(self, strncmp(file, MARKER_PREFIX, size) == 0 ? file + size : file);
+}
+
 struct neighbors {
     uint64_t before;  // 0 = none
     uint64_t after;   // likewise
@@ -39,7 +48,7 @@ static struct neighbors neighbors_of(const struct backup_history *self, json_t *
                                      uint64_t at) {
     struct neighbors found = {0};
     for (void *it = json_object_iter(files); it != NULL; it = json_object_iter_next(files, it)) {
-        const uint64_t time = time_of(self, json_object_iter_key(it));
+        const uint64_t time = time_of_either(self, json_object_iter_key(it));
         if (time <= at && time > found.before) { found.before = time; }
         if (time > at && (found.after == 0 || time < found.after)) { found.after = time; }
     }
@@ -71,12 +80,14 @@ static enum status read_snapshot(const struct backup_history *self, uint64_t tim
     }
     if (st == STATUS_OK) {
         *out = json_incref(snapshot);
-    } else if (st != STATUS_NOT_FOUND) {
+    } else if (st == STATUS_NOT_FOUND) {
+        (void)err_set(err, st, "%s/%s is missing", path.folder, path.file);
+    } else {
         err_wrap(err, "%s/%s", path.folder, path.file);
     }
     json_decref(snapshot);
     buf_deinit(&text);
-    return st == STATUS_NOT_FOUND ? STATUS_OK : st;
+    return st;
 }
 
 // Replaces *out. Fails only if the store does.
@@ -131,6 +142,7 @@ enum status backup_history_visit(const struct backup_history *self,
          it = json_object_iter_next(files, it)) {
         json_t *snapshot = NULL;
         st = read_snapshot(self, time_of(self, json_object_iter_key(it)), &snapshot, err);
+        if (st == STATUS_NOT_FOUND) { st = STATUS_OK; }  // it has just been trimmed
         if (snapshot != NULL) { visit(ctx, snapshot); }
         json_decref(snapshot);
     }
@@ -165,7 +177,10 @@ enum status backup_history_write(const struct backup_history *self, const json_t
         st = backup_store_put(store, path, buf_slice(&text), err);
     }
     buf_deinit(&text);
-    return st;
+    if (st != STATUS_OK) { return st; }
+    char marker[sizeof(MARKER_PREFIX) + BACKUP_NAME_SIZE];
+    (void)snprintf(marker, sizeof(marker), MARKER_PREFIX "%s", path.file);
+    return backup_store_put(store, (struct backup_path){path.folder, marker}, SLICE_EMPTY, err);
 }
 
 struct trim {
@@ -175,7 +190,7 @@ struct trim {
 
 static bool is_trimmed(const void *ctx, const char *name) {
     const struct trim *trim = ctx;
-    const uint64_t time = time_of(trim->history, name);
+    const uint64_t time = time_of_either(trim->history, name);
     return time != 0 && time < trim->before;
 }
 

@@ -22,6 +22,19 @@ enum status backup_grants_read(const struct session *session, json_t *grants, st
     return STATUS_OK;
 }
 
+// Ids count from 1, and are never reused. An older node does not report the last one.
+enum status backup_grants_any_removed(const struct session *session, bool *out, struct err *err) {
+    ARENA_SCOPE;
+    *out = false;
+    if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return STATUS_OK; }
+    const Lightcone__V1__GrantListResponse *list =
+        CALL(session, GrantList, NULL, err, BACKUP_RETRY, .freshness = CALL_NEEDS_FRESH);
+    if (list == NULL) { return err->status; }
+    const size_t count = list->n_grants;
+    *out = list->last_id > count || (count > 0 && list->grants[count - 1]->id > count);
+    return STATUS_OK;
+}
+
 enum status backup_grants_add(const struct session *session, const json_t *grants,
                               const char *keyspace, struct err *err) {
     char by[OPERATION_BY_SIZE];

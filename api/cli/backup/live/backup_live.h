@@ -160,6 +160,9 @@ bool backup_record_is_message(const struct backup_row *row);
 // Reads the grants on the session's keyspace or, if it has none, those on the whole cluster.
 NODISCARD enum status backup_grants_read(const struct session *session, json_t *grants,
                                          struct err *err);
+// Tells whether the cluster has ever removed a grant. It does not remember which.
+NODISCARD enum status backup_grants_any_removed(const struct session *session, bool *out,
+                                                struct err *err);
 // `keyspace` is a name, or "*".
 NODISCARD enum status backup_grants_add(const struct session *session, const json_t *grants,
                                         const char *keyspace, struct err *err);
@@ -171,12 +174,16 @@ NODISCARD enum status backup_tokens_read(const struct session *session, json_t *
 // Appends the id and user of each token to `skipped` whose id the cluster has used otherwise.
 NODISCARD enum status backup_tokens_add(const struct session *session, const json_t *tokens,
                                         json_t *skipped, struct err *err);
-// Sets the member "jobs" of `object`, unless the cluster version has none.
+// Sets the member "jobs" of `object`, unless the cluster version has none. Also sets "ledgers", the
+// last checkpoint of each key that a job has signed with, or warns that they are unavailable.
 NODISCARD enum status backup_jobs_read(const struct session *session, json_t *object,
                                        struct err *err);
 // Creates the jobs whose names are free, paused, and appends those names to `added`.
 NODISCARD enum status backup_jobs_add(const struct session *session, const json_t *jobs,
                                       json_t *added, struct err *err);
+// Adds the checkpoints of the keys that have none in this cluster.
+NODISCARD enum status backup_ledgers_add(const struct session *session, json_t *ledgers,
+                                         struct err *err);
 // Sets the member "revocations" of `object`, unless the cluster version has none.
 NODISCARD enum status backup_revocations_read(const struct session *session, json_t *object,
                                               struct err *err);

@@ -31,7 +31,8 @@ struct restoring {
     json_t *missing;                         // the names of the keyspaces that are not restored
     json_t *incomplete;                      // and of those that are restored to an earlier time
     bool falls_short;                        // the error is that a log does not reach the time
-    bool is_own;  // this cluster wrote the backup, so its access rules are newer
+    bool is_own;     // this cluster wrote the backup, so its access rules are newer
+    bool had_rules;  // its grants, tokens or settings had been changed before this run
     json_t *report;
     struct err err;
 };
@@ -99,6 +100,7 @@ static enum status find_members(struct restoring *self) {
         self->names = plan.names;
         self->members = plan.members;
         self->missing = plan.missing;
+        *self->spec->is_partial |= plan.has_damaged_names;
         return st;
     }
     const json_t *keyspaces = json_object_get(self->cluster, "keyspaces");
@@ -241,7 +243,7 @@ static enum cli_exit restore_member(struct restoring *self, size_t index,
 
 // Makes `other` the source of each part that it has, unless it is older.
 static void offer_access(json_t *sources, json_t *other) {
-    static const char *const parts[] = {"revocations", "grants", "tokens", "settings"};
+    static const char *const parts[] = {"revocations", "grants", "tokens", "settings", "ledgers"};
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
         const json_t *best = json_object_get(sources, parts[i]);
         if (json_object_get(other, parts[i]) != NULL &&
@@ -291,6 +293,17 @@ static json_t *newest(const struct restoring *self, const char *part) {
     return json_object_get(json_object_get(self->access, part), part);
 }
 
+static enum status note_rules(struct restoring *self) {
+    ARENA_SCOPE;
+    if (!backup_has_version(&self->session, CLUSTER_VERSION_GRANTS)) { return STATUS_OK; }
+    const Lightcone__V1__GrantListResponse *list =
+        CALL(&self->session, GrantList, NULL, &self->err, BACKUP_CATALOG);
+    if (list == NULL) { return self->err.status; }
+    self->had_rules = list->auth_version != 0;
+    return STATUS_OK;
+}
+
+// A cluster that has rules of its own may have turned `auth` on since an earlier restore.
 static enum status restore_settings(struct restoring *self) {
     json_t *settings = json_object_get(self->cluster, "settings");
     if (!self->is_own) {
@@ -298,7 +311,8 @@ static enum status restore_settings(struct restoring *self) {
         (void)json_object_del(settings, "auth");
         if (!is_in_doubt(self, "settings")) { (void)json_object_set(settings, "auth", auth); }
         json_decref(auth);
-    } else if (json_object_del(settings, "auth") == 0) {
+    }
+    if ((self->is_own || self->had_rules) && json_object_del(settings, "auth") == 0) {
         cli_warn(self->cli, "the backup has auth=log; this cluster keeps its current setting");
     }
     for (void *it = json_object_iter(settings); it != NULL;
@@ -331,10 +345,9 @@ static enum status restore_grants(struct restoring *self) {
     } else if (st == STATUS_OK) {
         backup_grants_warn_of_removed(self->cli, grants, newest(self, "grants"));
         grants = newest(self, "grants");
-        if (is_in_doubt(self, "grants")) {
-            backup_grants_withhold(self->cli, self->spec, grants, self->damage.message);
-            return st;
-        }
+        st = backup_grants_withhold(&self->session, self->spec, grants,
+                                    is_in_doubt(self, "grants") ? self->damage.message : NULL,
+                                    &self->err);
     }
     return st == STATUS_OK ? backup_grants_add(&self->session, grants, "*", &self->err) : st;
 }
@@ -360,8 +373,9 @@ static enum status restore_tokens(struct restoring *self) {
 // The original cluster may still run them, with the same destinations.
 static enum status restore_jobs(struct restoring *self) {
     json_t *added = cli_json_array(self->report, "jobs");
-    const enum status st =
-        backup_jobs_add(&self->session, json_object_get(self->cluster, "jobs"), added, &self->err);
+    enum status st = backup_ledgers_add(&self->session, newest(self, "ledgers"), &self->err);
+    if (st != STATUS_OK) { return st; }
+    st = backup_jobs_add(&self->session, json_object_get(self->cluster, "jobs"), added, &self->err);
     for (size_t i = 0; i < json_array_size(added); i++) {
         const char *name = json_string_value(json_array_get(added, i));
         cli_warn(self->cli, "job %s was restored, and is paused until `lightcone job resume %s`",
@@ -411,7 +425,8 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
                              "keyspaces_skipped", "tokens_skipped", "keyspaces_missing",
                              self->missing, "keyspaces_incomplete", self->incomplete);
     backup_stale_warn(cli, self->cluster, id);
-    if (find_newest_access(self) != STATUS_OK || restore_revocations(self) != STATUS_OK) {
+    if (note_rules(self) != STATUS_OK || find_newest_access(self) != STATUS_OK ||
+        restore_revocations(self) != STATUS_OK) {
         return cli_fail_err(cli, &self->err, NULL);
     }
     for (size_t i = 0; self->members[i] != NULL; i++) {

@@ -80,7 +80,8 @@ NODISCARD enum status backup_until_access(const struct backup_until *self, json_
 struct backup_until_plan {
     struct backup_names names;
     const struct backup_manifest **members;  // ends with NULL
-    json_t *missing;  // the names of keyspaces that have no backup, or are ambiguous
+    json_t *missing;         // the names of keyspaces that have no backup, or are ambiguous
+    bool has_damaged_names;  // the members may be those of another time
 };
 // Warns of the keyspaces that it leaves out. The caller frees all fields, whatever the status.
 NODISCARD enum status backup_until_plan(const struct backup_until *self, const json_t *cluster,

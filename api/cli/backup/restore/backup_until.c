@@ -20,6 +20,7 @@ struct view {
     struct backup_names names;
     uint64_t snapshot;  // the time of the last snapshot before; 0 = there is none
     bool is_stale;      // no snapshot is known to have all changes up to that time
+    struct err damage;  // of a snapshot that may have changed the names by then
 };
 
 static enum status look(const struct backup_until *self, uint64_t at, struct view *view,
@@ -28,10 +29,8 @@ static enum status look(const struct backup_until *self, uint64_t at, struct vie
                                            BACKUP_HISTORY_NAMES};
     struct backup_snapshots snapshots;
     const enum status st = backup_history_read(&history, at, &snapshots, err);
-    if (st == STATUS_OK && snapshots.unreadable.status != STATUS_OK) {
-        cli_warn(self->cli, "warning: renames and deletions may be missed: %s",
-                 snapshots.unreadable.message);
-    }
+    const bool is_confirmed = at <= backup_json_number(snapshots.before, "confirmed_until");
+    view->damage = st == STATUS_OK && !is_confirmed ? snapshots.unreadable : (struct err){0};
     backup_names_deinit(&view->names);
     backup_names_at(
         &(struct backup_name_sources){self->inventory, view->cluster_id, &snapshots, view->cluster},
@@ -41,6 +40,23 @@ static enum status look(const struct backup_until *self, uint64_t at, struct vie
         backup_history_is_stale(snapshots.after != NULL ? snapshots.after : snapshots.before, at);
     backup_snapshots_deinit(&snapshots);
     return st;
+}
+
+// Returns whether it has warned.
+static bool warn_if_damaged(const struct backup_until *self, const struct view *view) {
+    if (view->damage.status == STATUS_OK) { return false; }
+    cli_warn_always(self->cli, "warning: renames and deletions may be missed: %s",
+                    view->damage.message);
+    return true;
+}
+
+static enum status refuse_damaged(const struct backup_until *self, const struct view *view,
+                                  const char *name, struct err *err) {
+    (void)warn_if_damaged(self, view);
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "cannot tell which keyspace was named %.63s at that time, because a record of "
+                   "the names is damaged: choose one with --backup ID --until TIME",
+                   name);
 }
 
 static bool are_siblings(uint32_t a, uint32_t b) {
@@ -167,6 +183,7 @@ static enum status find_former_holder(const struct backup_until *self, const str
     for (uint64_t at = self->at; st == STATUS_OK && view.snapshot != 0;) {
         at = min_u64(at - 1, view.snapshot);
         st = look(self, at, &view, err);
+        if (view.damage.status != STATUS_OK) { st = refuse_damaged(self, &view, name, err); }
         const struct backup_name *holder = find_holder(self, &view, name);
         if (holder != NULL && base_of(self, &view, holder->id) != NULL) {
             *id = holder->id;
@@ -343,6 +360,12 @@ enum status backup_until_choose(const struct backup_until *self,
     struct err why = {0};
     (void)snprintf(name, sizeof(name), "%s", given != NULL ? given : (*backup)->keyspace);
     enum status st = look(self, self->at, &view, &why);
+    const bool goes_by_name =
+        !args_has(args, "backup") &&
+        (given != NULL || !is_only_saved(self->inventory, (*backup)->keyspace_id));
+    if (goes_by_name && view.damage.status != STATUS_OK) {
+        st = refuse_damaged(self, &view, name, &why);
+    }
     if (st == STATUS_OK) { st = choose_in(self, &view, name, backup, &why); }
     if (st == STATUS_OK) { relabel(self->inventory, &view); }
     backup_names_deinit(&view.names);
@@ -453,7 +476,7 @@ enum status backup_until_plan(const struct backup_until *self, const json_t *clu
     size_t count = 0;
     *out = (struct backup_until_plan){
         view.names, mem_alloc_array(view.names.count + 1, sizeof(struct backup_manifest *)),
-        json_array()};
+        json_array(), warn_if_damaged(self, &view)};
     if (st == STATUS_OK) { warn_if_unrecorded(self, &view); }
     const bool has_ambiguous = list_ambiguous(self, &view);
     for (size_t i = 0; i < view.names.count && st == STATUS_OK; i++) {
@@ -505,6 +528,7 @@ void backup_until_advise(const struct backup_until *self, const struct backup_ma
     char since[2 * TEXT_SIZE];
     if (backup->cluster_id[0] == '\0' || args_has(&self->cli->args, "backup")) { return; }
     (void)!look(self, self->at != 0 ? self->at : BACKUP_LATEST, &view, &(struct err){0});
+    (void)warn_if_damaged(self, &view);
     const struct backup_name *holder = find_holder(self, &view, backup->keyspace);
     if (holder != NULL && !are_siblings(holder->id, backup->keyspace_id)) {
         cli_warn(self->cli,
@@ -541,6 +565,7 @@ enum status backup_until_changes(struct cli *cli, const struct backup_inventory 
         if (strncmp(folder, BACKUP_HISTORY_PREFIX, size) != 0) { continue; }
         struct view view = {.cluster_id = folder + size};
         st = look(&self, BACKUP_LATEST, &view, err);
+        (void)warn_if_damaged(&self, &view);
         if (st == STATUS_OK) { add_changes(&self, &view, changes); }
         backup_names_deinit(&view.names);
     }

@@ -7,7 +7,9 @@
 
 #include <string.h>
 
-// The latest unreadable file that may have the keyspace's grants.
+#define TRUST_HINT "--grants restores the saved ones anyway"
+
+// The latest reason to doubt the saved grants, such as an unreadable file that may have newer ones.
 struct damage {
     uint64_t at;  // 0 = none
     struct err why;
@@ -139,6 +141,45 @@ static const struct backup_manifest *find_successor(const struct backup_inventor
     return NULL;
 }
 
+// Nothing records the removals of grants once the backups of a deleted keyspace have ended.
+static enum status note_deletion(struct damage *damage, const struct backup_inventory *inventory,
+                                 const struct backup_manifest *last, struct err *err) {
+    const struct backup_history history = {inventory->store, last->cluster_id,
+                                           BACKUP_HISTORY_NAMES};
+    struct backup_snapshots snapshots;
+    struct backup_name_sources sources = {inventory, last->cluster_id, .snapshots = &snapshots};
+    const enum status st = backup_history_read(&history, BACKUP_LATEST, &snapshots, err);
+    json_t *clusters = json_array();
+    (void)!backup_cluster_list(inventory, clusters, &(struct err){0});
+    for (size_t i = json_array_size(clusters); i > 0; i--) {
+        const json_t *it = json_array_get(clusters, i - 1);
+        if (strcmp(backup_json_text(it, "cluster_id"), last->cluster_id) == 0) {
+            sources.cluster = it;
+        }
+    }
+    // The log goes on a little beyond a deletion, so its end does not rule one out.
+    if (snapshots.lost_at > backup_json_number(sources.cluster, "timestamp")) {
+        note_damage(damage, UINT64_MAX, &snapshots.unreadable);
+    }
+    struct backup_names names;
+    backup_names_at(&sources, BACKUP_LATEST, &names);
+    bool exists = false;
+    for (const struct backup_name *it = names.items; it < names.items + names.count; it++) {
+        exists |= !it->deleted &&
+                  shard_keyspace_serial(it->id) == shard_keyspace_serial(last->keyspace_id);
+    }
+    if (!exists) {
+        damage->at = UINT64_MAX;
+        (void)err_set(&damage->why, STATUS_NOT_FOUND,
+                      "keyspace %s was deleted, and later removals were not saved; " TRUST_HINT,
+                      last->keyspace);
+    }
+    backup_names_deinit(&names);
+    json_decref(clusters);
+    backup_snapshots_deinit(&snapshots);
+    return st;
+}
+
 static bool has_grant(const json_t *grants, const json_t *grant) {
     for (size_t i = 0; i < json_array_size(grants); i++) {
         if (json_equal(json_array_get(grants, i), grant)) { return true; }
@@ -158,6 +199,10 @@ static enum status newest_grants(const struct backup_restore *spec, json_t *out,
     const struct backup_manifest *successor = find_successor(spec->inventory, own.backup);
     if (st == STATUS_OK && successor != NULL) {
         st = find_newest(&heir, spec->inventory, successor, err);
+    }
+    if (st == STATUS_OK && !spec->trusts_grants) {
+        st = note_deletion(damage, spec->inventory, heir.at > own.at ? heir.backup : own.backup,
+                           err);
     }
     const json_t *last = json_object_get(own.definition, "grants");
     if (heir.at <= own.at) {
@@ -187,17 +232,36 @@ void backup_grants_warn_of_removed(struct cli *cli, const json_t *saved, const j
     }
 }
 
-void backup_grants_withhold(struct cli *cli, const struct backup_restore *spec,
-                            const json_t *grants, const char *damage) {
-    if (json_array_size(grants) == 0) { return; }
-    *spec->is_partial = true;
-    cli_warn_always(cli, "warning: cannot tell which grants are current: %s", damage);
-    for (size_t i = 0; i < json_array_size(grants); i++) {
-        cli_warn_always(cli,
+enum status backup_grants_withhold(const struct session *session, const struct backup_restore *spec,
+                                   json_t *grants, const char *doubt, struct err *err) {
+    bool has_removed = false;
+    enum status st = STATUS_OK;
+    if (json_array_size(grants) == 0) { return st; }
+    if (doubt == NULL && !spec->trusts_grants) {
+        st = backup_grants_any_removed(session, &has_removed, err);
+    }
+    if (has_removed) {
+        doubt = "this cluster has removed grants, possibly after an earlier restore; " TRUST_HINT;
+    }
+    if (doubt == NULL) { return st; }
+    json_t *held = json_array();
+    st = backup_grants_read(session, held, err);
+    for (size_t i = 0, count = 0; i < json_array_size(grants) && st == STATUS_OK; i++) {
+        const json_t *it = json_array_get(grants, i);
+        if (has_grant(held, it)) { continue; }
+        if (count++ == 0) {
+            cli_warn_always(session->cli, "warning: cannot tell which grants are current: %s",
+                            doubt);
+        }
+        cli_warn_always(session->cli,
                         "warning: a grant of %s may have been removed later, so it is not "
                         "restored; see `lightcone grant add`",
-                        backup_json_text(json_array_get(grants, i), "user"));
+                        backup_json_text(it, "user"));
+        *spec->is_partial = true;
     }
+    json_decref(held);
+    (void)json_array_clear(grants);
+    return st;
 }
 
 enum status backup_grants_restore(struct cli *cli, const struct session *staging,
@@ -215,12 +279,10 @@ enum status backup_grants_restore(struct cli *cli, const struct session *staging
     st = newest_grants(spec, grants, &damage, err);
     if (st == STATUS_OK) {
         backup_grants_warn_of_removed(cli, json_object_get(spec->of->definition, "grants"), grants);
+        st = backup_grants_withhold(staging, spec, grants,
+                                    damage.at != 0 ? damage.why.message : NULL, err);
     }
-    if (st == STATUS_OK && damage.at != 0) {
-        backup_grants_withhold(cli, spec, grants, damage.why.message);
-    } else if (st == STATUS_OK) {
-        st = backup_definition_add_grants(cli, staging, &newest, err);
-    }
+    if (st == STATUS_OK) { st = backup_definition_add_grants(cli, staging, &newest, err); }
     json_decref(newest.definition);
     return st;
 }

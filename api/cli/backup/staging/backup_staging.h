@@ -36,10 +36,11 @@ struct backup_restore {
     json_t *other_homes;  // for the report of an in-place restore, as in backup_report
     const struct backup_key_list *concurrent;  // for the report: what the merge of homes left out
     struct backup_scope range;
-    bool *is_partial;  // set if damage in the inventory leaves access rules or settings unrestored
+    bool *is_partial;  // set if access rules or settings are left out, or names are in doubt
     bool previews;     // --plan
     bool ignore_policy;
-    bool strict;  // makes the new keyspace strict
+    bool trusts_grants;  // --grants
+    bool strict;         // makes the new keyspace strict
     const char *into;
     uint32_t replicas;  // 0 = as for a new keyspace
     uint64_t rate;
@@ -226,7 +227,7 @@ NODISCARD enum status backup_staging_delete(const struct session *session,
                                             const char *new_name, struct err *err);
 
 // --- Gives a new keyspace its grants.
-// Invariants: a grant is not restored if it was removed, or if a damaged file may say so.
+// Invariants: a grant is not restored if it was removed, or may have been, in either cluster.
 // See:        tests/cluster/backup/backup_catalog_test.py
 
 // In another cluster than the source's, these are the newest that were saved.
@@ -234,9 +235,12 @@ NODISCARD enum status backup_grants_restore(struct cli *cli, const struct sessio
                                             const struct backup_restore *spec, struct err *err);
 // Names the saved grants that the newest list lacks.
 void backup_grants_warn_of_removed(struct cli *cli, const json_t *saved, const json_t *newest);
-// Names the grants that `damage` may have superseded, and marks the restore as partial.
-void backup_grants_withhold(struct cli *cli, const struct backup_restore *spec,
-                            const json_t *grants, const char *damage);
+// Empties a list of another cluster's grants if there is a `doubt` (NULL = none), or if this
+// cluster may have removed them. Those that the session's keyspace lacks are then named, and make
+// the restore partial.
+NODISCARD enum status backup_grants_withhold(const struct session *session,
+                                             const struct backup_restore *spec, json_t *grants,
+                                             const char *doubt, struct err *err);
 
 // --- Keeps `restore --resume` from starting a restore a second time.
 // Invariants: from cluster version 11, a keyspace's fence holds the plan of its last --replace.
