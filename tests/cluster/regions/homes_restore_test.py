@@ -427,8 +427,8 @@ class ReplaceTest(RestoreCase):
         self.assertEqual(self.connect("eu").get("k"), b"later")
         self.assertNotIn(f"restoring-{self.name}-", self.cli("keyspace", "list"))
 
-    # Regression: a restored keyspace has a new ID, so the next restore brought back the saved messages.
-    def test_repeated_restores_deliver_nothing_twice(self) -> None:
+    # Regression: a restored keyspace has a new ID, so the next restore doubled the messages that had moved.
+    def test_repeated_restores_keep_one_copy_of_each_message(self) -> None:
         first = self.json("backup", "create", self.name, "--to", self.folder)["timestamp"]
         self.us.commit(lightcone.emit("mails", "later", "later"))
         self.cli("backup", "create", self.name, "--to", self.folder)
@@ -438,10 +438,21 @@ class ReplaceTest(RestoreCase):
         self.kill_restore(lambda method, _: method == "KeyspaceAlter")
         self.cli("backup", "restore", "--into", self.name, "--abort")
         self.converge()
-        for options, expected in ((), [[b"later"], []]), (("--at", first), [[], [b"later"]]), ((), [[b"later"], []]):
+        for options, expected in (((), [[b"later", b"us"], []]), (("--at", first), [[b"us"], [b"later"]]),
+                                  *[((), [[b"later", b"us"], []])] * 2):
             self.restore("--replace", *options)
             self.assertEqual([self.messages("us"), self.messages("us", dead=True)], expected)
         self.assertEqual(self.messages("eu"), [b"eu"])
+
+    # Regression: the consumer's writes were undone, but its message did not return.
+    def test_consumed_messages_return_with_their_rows(self) -> None:
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        for region in "eu", "us":
+            self.deliver(region)
+        self.restore("--replace", "--rows-only")
+        self.assertEqual([self.messages("eu"), self.messages("us")], [[], []])
+        self.assertEqual(self.json("backup", "restore", self.folder, "--into", self.name, "--replace")["requeued"], 2)
+        self.assertEqual([self.messages("eu"), self.messages("us")], [[b"eu"], [b"us"]])
 
     # Regression: they became pending in another home.
     def test_the_messages_of_a_removed_home_are_not_delivered_again(self) -> None:
@@ -481,7 +492,7 @@ class ReplaceTest(RestoreCase):
         self.cli("backup", "restore", "--into", self.name, "--abort")
         self.assertNotIn(f"restoring-{self.name}-", self.cli("keyspace", "list"))
         self.restore("--replace", "--swap")
-        self.assertEqual([self.messages("us"), self.messages("us", dead=True)], [[], [b"later"]])
+        self.assertEqual([self.messages("us"), self.messages("us", dead=True)], [[b"us"], [b"later"]])
 
     # Regression: its messages and outcomes stayed in the replaced keyspace, without a warning.
     def test_a_home_added_during_the_load_keeps_its_messages(self) -> None:
@@ -556,7 +567,7 @@ class ReplaceTest(RestoreCase):
         self.assertRaises(lightcone.NotFound, before.put, "k", "late")
         self.check_rows()
         self.assertEqual(home.commit(*bad, txn_id=b"bad-deploy-00001"), undone_at)
-        self.assertEqual([self.messages("eu"), self.messages("us"), self.messages("us", dead=True)], [[], [b"us"], [b"bad"]])
+        self.assertEqual([self.messages("eu"), self.messages("us"), self.messages("us", dead=True)], [[b"eu"], [b"us"], [b"bad"]])
         self.assertRegex(self.cli("grant", "list"), f"ann.*{self.name}")
         # A watch cannot continue from the old keyspace: it would miss what the restore removed.
         for name in self.in_eu, self.in_us:

@@ -9,6 +9,8 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 
+#include <string.h>
+
 // --- Opening
 
 // Backups of release 0.3 do not list the homes, so all that have a backup count.
@@ -284,7 +286,7 @@ static enum status finish_peer(struct backup_home_peers *self, const struct back
     const bool is_doubtful = saved > position && (!is_readable || difference.rows.count > 0 ||
                                                   difference.equal_counters.count > 0);
     peer->lacks_records = peer->of == NULL;
-    if (st == STATUS_OK && superseded < saved) { st = check_records(to->cli, spec, peer, err); }
+    if (st == STATUS_OK && saved != 0) { st = check_records(to->cli, spec, peer, err); }
     if (st == STATUS_OK && !peer->lacks_records) {
         st = import(self, to, peer, is_doubtful ? position : UINT64_MAX, err);
     }
@@ -310,6 +312,35 @@ static enum status finish_peer(struct backup_home_peers *self, const struct back
     put_list(item, "rows_differing", "keys", &difference.rows);
     put_list(item, "counters_unverified", "counters", &difference.equal_counters);
     cli_json_string(item, "error", peer->err.status != STATUS_OK ? peer->err.message : NULL);
+    return st;
+}
+
+enum status backup_home_peers_requeue(struct backup_home_peers *self,
+                                      const struct backup_home_records *to, uint64_t *count,
+                                      struct err *err) {
+    const struct backup_home_peer first = {.of = self->spec.of, .records = self->spec.records};
+    struct backup_home_records unfiltered = *to;
+    struct backup_consumed consumed;
+    enum status st = STATUS_OK;
+    if (self->spec.inventory == NULL || self->spec.records == NULL) { return st; }
+    memset(unfiltered.superseded, 0, sizeof(unfiltered.superseded));
+    backup_consumed_init(&consumed, NULL);
+    for (size_t i = 0; i < to->to->count && st == STATUS_OK; i++) {
+        const struct session home = backup_home_session(to->session, &to->to->items[i]);
+        st = backup_consumed_exclude(&consumed, &home, to->to->items[i].name, NULL, err);
+    }
+    for (size_t i = 0; i <= self->count && st == STATUS_OK; i++) {
+        const struct backup_home_peer *from = i < self->count ? &self->items[i] : &first;
+        if (from->of == NULL || from->records == NULL || from->lacks_records ||
+            to->superseded[backup_home_index(from->of->keyspace_id)] == 0 ||
+            json_array_size(json_object_get(from->of->definition, "topics")) == 0) {
+            continue;
+        }
+        consumed.records = from->records;
+        st = backup_home_import_source(&unfiltered, from->of, &consumed.source, UINT64_MAX, err);
+        *count += consumed.pending;
+    }
+    consumed.source.close(&consumed.source);
     return st;
 }
 

@@ -180,6 +180,10 @@ static enum status add_records(struct restoring *self) {
                                       &self->err);
     }
     if (st == STATUS_OK) { st = backup_home_handover_finish(&self->handover, &self->err); }
+    if (st == STATUS_OK && self->handover.is_related) {
+        st = backup_home_peers_requeue(self->source, &self->records, &self->report.requeued,
+                                       &self->err);
+    }
     self->report.previous = self->handover.frozen;
     if (st != STATUS_OK || self->old.count == 0 || spec->keep_effects) { return st; }
     const uint64_t at = spec->of->timestamp;

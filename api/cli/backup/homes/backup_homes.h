@@ -118,6 +118,11 @@ void backup_home_peers_close(struct backup_home_peers *self);
 NODISCARD enum status backup_home_peers_finish(struct backup_home_peers *self,
                                                const struct backup_home_records *to, json_t *report,
                                                struct err *err);
+// Imports the superseded messages that the replaced homes have consumed, once their outboxes are
+// copied. Adds the number of pending ones to *count.
+NODISCARD enum status backup_home_peers_requeue(struct backup_home_peers *self,
+                                                const struct backup_home_records *to,
+                                                uint64_t *count, struct err *err);
 
 // --- Decides whether a restore creates an active-active keyspace, and where.
 // Invariants: without --homes or --ignore-policy, no home is placed in a region that neither the

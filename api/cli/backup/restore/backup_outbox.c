@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Makes the outbox of an in-place restore's target agree with the restored rows.
 #include "api/cli/backup/restore/backup_restore_internal.h"
-#include "api/cli/base/text.h"
-#include "api/cli/formats/keyset.h"
-#include "txn/command/command_outbox.h"
 #include "txn/command/command_records.h"
 
 static void ignore(void *ctx, const char *topic, const Lightcone__V1__WaitingEffect *it) {
@@ -30,80 +27,20 @@ enum status backup_outbox_undo(struct backup_outbox *self, struct err *err) {
 
 // --- The saved records that the target needs
 
-// Its own backup adds only the messages that it has lost. A requeued one has another position, so
-// they are compared by ID.
-struct missing {
-    struct backup_source source;  // first
-    struct backup_source *records;
-    bool takes_all;
-    struct keyset present;
-    struct buf name;
-};
-
-static void note_present(void *ctx, const char *topic, const Lightcone__V1__WaitingEffect *it) {
-    struct missing *self = ctx;
-    (void)topic;
-    buf_reset(&self->name);
-    text_addf(&self->name, "%s ", it->id);
-    text_add(&self->name, slice_make(it->effect->key.data, it->effect->key.len));
-    (void)keyset_add(&self->present, buf_slice(&self->name));
-}
-
 // Returns false for anything but a message or a dead letter.
 static bool decode(const struct backup_row *row, struct command_fact *out) {
     const struct command_record record = {.key = row->key, .value = row->value};
     return command_fact_decode(&record, out) == STATUS_OK && out->topic != 0;
 }
 
-static bool is_missing(struct missing *self, const struct backup_row *row) {
-    struct command_fact fact;
-    struct command_outbox_row message;
-    if (!decode(row, &fact) ||
-        command_outbox_record_decode(row->value, (fact.topic & COMMAND_TOPIC_DEAD) != 0,
-                                     &message) != STATUS_OK) {
-        return false;
-    }
-    buf_reset(&self->name);
-    text_hex(&self->name, slice_make(fact.txn.v, sizeof(fact.txn.v)));
-    text_addf(&self->name, "-%u ", (unsigned)message.emit.ordinal);
-    text_add(&self->name, fact.start);
-    return !keyset_has(&self->present, buf_slice(&self->name));
-}
-
-static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
-    struct missing *self = (struct missing *)source;
-    enum status st = STATUS_OK;
-    do {
-        st = self->records->next(self->records, out, err);
-    } while (st == STATUS_OK && out->key.size > 0 && !self->takes_all && !is_missing(self, out));
-    return st;
-}
-
-static void rewind_missing(struct backup_source *source) {
-    struct missing *self = (struct missing *)source;
-    self->records->rewind(self->records);
-}
-
-static void close_missing(struct backup_source *source) {
-    struct missing *self = (struct missing *)source;
-    keyset_deinit(&self->present);
-    buf_deinit(&self->name);
-}
-
-// The caller closes `out`, whatever the status.
-static enum status open_missing(const struct backup_outbox *self, struct backup_source *records,
-                                struct missing *out, struct err *err) {
-    *out = (struct missing){{next, rewind_missing, close_missing},
-                            records,
-                            .takes_all = self->foreign || self->target->keyspace == 0};
-    keyset_init(&out->present);
-    buf_init(&out->name, TEXT_BUF_MAX);
-    if (out->takes_all) { return STATUS_OK; }
-    struct backup_effects all = {self->name, .until = UINT64_MAX, .range = self->range,
-                                 .visit = note_present, .ctx = out};
-    const enum status st = backup_effects_amend(self->target, &all, err);
-    all.amendment = LIGHTCONE__V1__AMENDMENT__AMENDMENT_DROP;
-    return st == STATUS_OK ? backup_effects_amend(self->target, &all, err) : st;
+// Its own backup adds only the messages that it has lost. Replaces *records with what to add. The
+// caller closes `consumed`, whatever the status.
+static enum status find_missing(const struct backup_outbox *self, struct backup_consumed *consumed,
+                                struct backup_source **records, struct err *err) {
+    backup_consumed_init(consumed, *records);
+    if (self->foreign || self->target->keyspace == 0) { return STATUS_OK; }
+    *records = &consumed->source;
+    return backup_consumed_exclude(consumed, self->target, self->name, self->range, err);
 }
 
 // Counts the pending messages, and appends the topics of all messages to `topics`.
@@ -131,10 +68,10 @@ static enum status survey(struct backup_outbox *self, struct backup_source *reco
 
 enum status backup_outbox_count(struct backup_outbox *self, struct backup_source *records,
                                 struct err *err) {
-    struct missing missing;
-    enum status st = open_missing(self, records, &missing, err);
-    if (st == STATUS_OK) { st = survey(self, &missing.source, NULL, NULL, err); }
-    close_missing(&missing.source);
+    struct backup_consumed consumed;
+    enum status st = find_missing(self, &consumed, &records, err);
+    if (st == STATUS_OK) { st = survey(self, records, NULL, NULL, err); }
+    consumed.source.close(&consumed.source);
     return st;
 }
 
@@ -169,10 +106,11 @@ enum status backup_outbox_restore(struct backup_outbox *self, struct cli *cli,
     if (st == STATUS_OK &&
         (self->foreign || json_array_size(json_object_get(staged.definition, "topics")) > 0)) {
         struct backup_source *records = backup_records_of(staging, &staged);
-        struct missing missing;
-        st = open_missing(self, records, &missing, err);
-        if (st == STATUS_OK) { st = add_missing(self, cli, &staged, &missing.source, err); }
-        close_missing(&missing.source);
+        struct backup_source *missing = records;
+        struct backup_consumed consumed;
+        st = find_missing(self, &consumed, &missing, err);
+        if (st == STATUS_OK) { st = add_missing(self, cli, &staged, missing, err); }
+        consumed.source.close(&consumed.source);
         records->close(records);
     }
     backup_manifest_deinit(&staged);

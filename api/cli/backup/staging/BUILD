@@ -13,6 +13,7 @@ lightcone_cc_library(
         "//api/cli/backup/format",
         "//api/cli/backup/live",
         "//api/cli/base",
+        "//api/cli/formats",
         "//api/cli/session",
         "//api/client",
         "//dataplane/base",

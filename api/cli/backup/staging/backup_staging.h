@@ -7,6 +7,7 @@
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/backup/staging/backup_scope.h"
+#include "api/cli/formats/keyset.h"
 #include "api/cli/session/session.h"
 #include "dataplane/base/bytes.h"
 #include "dataplane/base/err.h"
@@ -326,6 +327,24 @@ struct backup_effects {
 };
 NODISCARD enum status backup_effects_amend(const struct session *session,
                                            struct backup_effects *effects, struct err *err);
+
+// --- The saved messages that a keyspace no longer has, as pending ones or as dead letters.
+// Ownership:  borrows the records. Closing `source` frees the rest.
+
+struct backup_consumed {
+    struct backup_source source;    // first
+    struct backup_source *records;  // may be replaced before a rewind
+    uint64_t pending;               // read-only: those of this pass that are not dead letters
+    // Private.
+    struct keyset present;
+    struct buf name;
+};
+
+void backup_consumed_init(struct backup_consumed *self, struct backup_source *records);
+// Leaves out the messages that the session's keyspace has in a range (NULL = all).
+NODISCARD enum status backup_consumed_exclude(struct backup_consumed *self,
+                                              const struct session *session, const char *keyspace,
+                                              const struct backup_scope *range, struct err *err);
 
 // --- Prints the result of a restore.
 // Invariants: with --format json, exactly one value is printed.
