@@ -360,6 +360,12 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "quorums_test",
+    srcs = ["quorums_test.c"],
+    deps = [":world"],
+)
+
+lightcone_cc_test(
     name = "liveness_test",
     srcs = ["liveness_test.c"],
     deps = [":world"],

@@ -19,22 +19,25 @@ static bool is_unstaged(const struct loss *self, const struct sim_node *node) {
 
 static bool half_survives(const struct loss *self, const struct raft_membership *members,
                           bool outgoing) {
+    uint32_t voters = 0;
     int32_t margin = 0;
     bool affected = false;
     bool has_copy = false;
     bool erased = false;
     for (uint32_t i = 0; i < members->count; i++) {
         const struct raft_member *member = &members->members[i];
-        if (outgoing ? !member->outgoing : member->role != RAFT_VOTER) { continue; }
         const struct sim_node *node = sim_world_node(self->world, member->node);
         const bool lost = node != NULL && (self->lost >> node->position & 1) != 0;
-        const bool stays = node != NULL && !node->damaged && !lost;
+        // Once the quorum is gone, even a learner may have the only copy of committed entries.
         affected |= lost;
+        if (outgoing ? !member->outgoing : member->role != RAFT_VOTER) { continue; }
+        const bool stays = node != NULL && !node->damaged && !lost;
+        voters++;
         margin += stays ? 1 : -1;
         has_copy |= stays && !sim_checks_is_hollow(&self->world->checks, node, self->shard);
         erased |= stays && is_unstaged(self, node);
     }
-    return !affected || (margin > 0 && (has_copy || !erased));
+    return !affected || voters == 0 || (margin > 0 && (has_copy || !erased));
 }
 
 static bool survives(const struct loss *self, const struct raft_membership *members) {
