@@ -49,10 +49,8 @@ static bool drops(enum peer_message_type type, struct slice body) {
     return cut[shard_home_number(message.source)][shard_home_number(message.target)];
 }
 
-static void create(uint32_t count, uint32_t region_size, struct homes_limits limits) {
-    const struct slice split = SLICE_LITERAL("b");
-    struct catalog_create_keyspace command = {"carts", .shard_count = 2, .split_count = 1,
-                                              .splits = &split};
+static void create_as(struct catalog_create_keyspace command, uint32_t count, uint32_t region_size,
+                      struct homes_limits limits) {
     (void)snprintf(command.homes, sizeof(command.homes), "%.*s", (int)count * 3 - 1,
                    "r0,r1,r2,r3,r4");
     memset(cut, 0, sizeof(cut));
@@ -72,6 +70,13 @@ static void create(uint32_t count, uint32_t region_size, struct homes_limits lim
     fleet_run(fleet, 2 * SETTLE_MS);
     homes = catalog_homes_named(fleet_catalog(fleet, 1), SLICE_LITERAL("carts"));
     assert_int_equal(homes.count, count);
+}
+
+static void create(uint32_t count, uint32_t region_size, struct homes_limits limits) {
+    const struct slice split = SLICE_LITERAL("b");
+    create_as((struct catalog_create_keyspace){"carts", .shard_count = 2, .split_count = 1,
+                                               .splits = &split},
+              count, region_size, limits);
 }
 
 static int destroy(void **state) {

@@ -226,6 +226,32 @@ static void test_a_transaction_too_large_for_a_join_is_scanned(void **state) {
     assert_false(is_catching_up(B));
 }
 
+// Regression: each prepare lists a key of every shard, so together they exceeded the gateway's
+// limit. The receiver retried the same join, and then started over.
+static void test_a_join_whose_prepares_are_too_large_shrinks(void **state) {
+    (void)state;
+    enum { SHARDS = 250 };
+    create_as((struct catalog_create_keyspace){"carts", .shard_count = SHARDS}, 2, 1,
+              (struct homes_limits){0});
+    const uint64_t restarts = mark_count("homes.start_over");
+    uint8_t name[SHARD_USER_KEY_SIZE_MAX] = {[1] = UINT8_MAX};
+    uint8_t space[SHARD_KEY_SIZE_MAX];
+    cut[A][B] = true;
+    for (uint32_t i = 0; i < SHARDS; i++) {
+        name[0] = (uint8_t)(i * 256 / SHARDS);
+        const struct slice key =
+            shard_full_key(homes.keyspaces[A], slice_make(name, sizeof(name)), space);
+        assert_int_equal(fleet_put(fleet, node_of(A), key, 1), STATUS_OK);
+    }
+    cut[A][B] = false;
+    for (uint32_t ms = 0; ms < PATIENCE_MS && stats_of(B).keys < SHARDS; ms += SETTLE_MS) {
+        fleet_run(fleet, SETTLE_MS);
+    }
+    assert_int_equal(stats_of(B).keys, SHARDS);
+    assert_int_equal(stats_of(B).scans, 1);
+    assert_int_equal(mark_count("homes.start_over"), restarts);
+}
+
 static void test_a_scan_removes_what_the_source_has_deleted(void **state) {
     (void)state;
     create(2, 1, tiny);
@@ -660,6 +686,7 @@ int main(void) {
         cmocka_unit_test_teardown(test_hot_counters_do_not_starve_a_join, destroy),
         cmocka_unit_test_teardown(test_hot_reads_do_not_starve_a_single_shard_join, destroy),
         cmocka_unit_test_teardown(test_a_transaction_too_large_for_a_join_is_scanned, destroy),
+        cmocka_unit_test_teardown(test_a_join_whose_prepares_are_too_large_shrinks, destroy),
         cmocka_unit_test_teardown(test_a_scan_removes_what_the_source_has_deleted, destroy),
         cmocka_unit_test_teardown(test_a_scan_outlasts_the_retention, destroy),
         cmocka_unit_test_teardown(test_a_finished_scan_does_not_block_merges, destroy),

@@ -87,7 +87,7 @@ static enum status on_committed(struct homes_receiver *self) {
         self->is_unstored = false;
         self->stored_ns = homes__now(self->homes);
         adopt_join(self);
-    } else if (st == STATUS_INVALID_ARGUMENT) {
+    } else if (st == STATUS_INVALID_ARGUMENT || st == STATUS_RESOURCE_EXHAUSTED) {
         shrink(self);
     } else if (st == STATUS_CONDITION_FAILED || ++self->join.attempts == ATTEMPTS_MAX) {
         MARK("homes.start_over");
