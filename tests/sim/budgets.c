@@ -43,7 +43,7 @@ void sim_budgets_configure(struct sim_node *node, struct node_core_config *confi
     self->append_size_max = config->append_size_max;
     prng_init(&prng, prng_next(&prng) + node->position);
     self->limits.cache_size = draw(&prng, 256);
-    // As in production, the largest transaction fits. Those that replicate homes are larger.
+    // Most transactions fit, as in production. Those that replicate homes are larger.
     self->limits.proposals_size = draw(&prng, (plan->region_count > 0 ? 16 : 2) * window);
     self->limits.unacked_size = max_u64(draw(&prng, window), per_sync);
     self->limits.unsynced_size = max_u64(draw(&prng, 2 * window), 2 * per_sync);

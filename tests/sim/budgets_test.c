@@ -195,6 +195,21 @@ static void test_one_shard_leaves_proposals_to_the_others(void **state) {
     finish();
 }
 
+// Regression: the first prepare used up the budget, so the second aborted every attempt.
+static void test_a_commit_may_exceed_the_proposals(void **state) {
+    (void)state;
+    static const uint8_t value[BUDGET];
+    uint8_t low[SHARD_KEY_SIZE_MAX];
+    start((struct replica_budgets){.proposals_size = BUDGET});
+    for (uint32_t gateway = 1; gateway <= 2; gateway++) {
+        assert_int_equal(fleet_put_pair(fleet, gateway, shard_full_key(1, SLICE_LITERAL("a"), low),
+                                        key_of(SHARDS - 1), slice_make(value, sizeof(value))),
+                         STATUS_OK);
+        fleet_run(fleet, 100);
+    }
+    finish();
+}
+
 // --- Flow control ---
 
 static void test_a_returning_peer_gets_one_window(void **state) {
@@ -426,6 +441,7 @@ int main(void) {
         cmocka_unit_test(test_shards_share_the_cache),
         cmocka_unit_test(test_shards_share_the_proposals),
         cmocka_unit_test(test_one_shard_leaves_proposals_to_the_others),
+        cmocka_unit_test(test_a_commit_may_exceed_the_proposals),
         cmocka_unit_test(test_a_returning_peer_gets_one_window),
         cmocka_unit_test(test_probes_carry_no_bulk_data),
         cmocka_unit_test(test_a_busy_shard_does_not_starve_another),

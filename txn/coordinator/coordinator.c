@@ -53,15 +53,19 @@ static bool is_held_back(const struct coordinator *self, uint32_t i) {
            self->participants[self->first].state != COMMAND_TXN_PREPARED;
 }
 
+// Returns whether the part is still to be prepared, and waits for no other part.
+static bool is_under_way(const struct coordinator *self, uint32_t i) {
+    const struct coordinator_participant *p = &self->participants[i];
+    return p->state != COMMAND_TXN_PREPARED && !p->postponed && !is_held_back(self, i);
+}
+
 enum coordinator_send coordinator_next(const struct coordinator *self, uint32_t i) {
     ASSERT(i < self->count);
     const struct coordinator_participant *p = &self->participants[i];
     if (p->in_flight) { return COORDINATOR_SEND_NOTHING; }
     switch (self->phase) {
     case COORDINATOR_PREPARING:
-        if (p->state == COMMAND_TXN_PREPARED || is_held_back(self, i)) {
-            return COORDINATOR_SEND_NOTHING;
-        }
+        if (!is_under_way(self, i)) { return COORDINATOR_SEND_NOTHING; }
         return self->recovering || p->silent ? COORDINATOR_SEND_PROBE : COORDINATOR_SEND_PREPARE;
     case COORDINATOR_COMMITTING:
         return p->resolved ? COORDINATOR_SEND_NOTHING : COORDINATOR_SEND_COMMIT;
@@ -219,6 +223,37 @@ void coordinator_withdraw(struct coordinator *self, uint32_t i) {
     self->phase = COORDINATOR_DONE;
 }
 
+// --- Prepares that find no room ---
+
+static bool has_other_under_way(const struct coordinator *self, uint32_t i) {
+    for (uint32_t k = 0; k < self->count; k++) {
+        if (k != i && is_under_way(self, k)) { return true; }
+    }
+    return false;
+}
+
+// A refusal may arrive after the answer of the part that caused it, hence `has_room`.
+bool coordinator_postpone(struct coordinator *self, uint32_t i) {
+    ASSERT(i < self->count && self->participants[i].in_flight);
+    if (self->phase != COORDINATOR_PREPARING) { return false; }
+    if (!self->has_room && !has_other_under_way(self, i)) { return false; }
+    self->participants[i].in_flight = false;
+    self->participants[i].postponed = !self->has_room;
+    self->has_room = false;
+    return true;
+}
+
+// Resending every postponed part would take a quadratic number of prepares.
+static void resume_one(struct coordinator *self) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        if (self->participants[i].postponed) {
+            self->participants[i].postponed = false;
+            return;
+        }
+    }
+    self->has_room = true;
+}
+
 // --- Answers, by phase ---
 
 static void on_answer_preparing(struct coordinator *self, uint32_t i, enum coordinator_send sent,
@@ -230,6 +265,7 @@ static void on_answer_preparing(struct coordinator *self, uint32_t i, enum coord
         p->prepared = answer->timestamp;
         command_counters_add_all(&self->counters, &answer->counters);
         if (answer->until.v != 0) { self->until = hlc_smaller(self->until, answer->until); }
+        resume_one(self);
         commit_if_all_prepared(self);
         return;
     case COMMAND_TXN_COMMITTED:
@@ -295,6 +331,7 @@ void coordinator_on_answer(struct coordinator *self, uint32_t i, enum coordinato
                            const struct command_txn_answer *answer) {
     ASSERT(i < self->count && sent != COORDINATOR_SEND_NOTHING);
     self->participants[i].in_flight = false;
+    self->participants[i].postponed = false;
     switch (self->phase) {
     case COORDINATOR_PREPARING:
         on_answer_preparing(self, i, sent, answer);
@@ -318,6 +355,7 @@ void coordinator_on_silence(struct coordinator *self, uint32_t i, enum coordinat
     ASSERT(i < self->count && sent != COORDINATOR_SEND_NOTHING);
     struct coordinator_participant *p = &self->participants[i];
     p->in_flight = false;
+    p->postponed = false;
     if (sent == COORDINATOR_SEND_PREPARE) { p->silent = true; }
 }
 
@@ -343,6 +381,8 @@ void coordinator_check(const struct coordinator *self) {
     for (uint32_t i = 0; i < self->count; i++) {
         const struct coordinator_participant *p = &self->participants[i];
         ASSERT_IF(self->phase == COORDINATOR_PREPARING, !p->resolved && !p->forgotten);
+        ASSERT_IF(self->phase == COORDINATOR_PREPARING && p->postponed,
+                  has_other_under_way(self, i));
         ASSERT_IF(p->resolved && !committed, p->state == COMMAND_TXN_ABORTED);
         ASSERT_IF(p->state == COMMAND_TXN_COMMITTED, committed);
         ASSERT_IF(committed,

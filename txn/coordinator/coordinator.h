@@ -44,7 +44,8 @@ struct coordinator_participant {
     bool sent;       // a request was out: it may hold a record
     bool resolved;   // has answered the decision
     bool forgotten;
-    bool silent;  // a prepare ended without an answer: probe from now on
+    bool silent;     // a prepare ended without an answer: probe from now on
+    bool postponed;  // its prepare is resent once another participant is prepared
 };
 
 struct coordinator {
@@ -52,6 +53,7 @@ struct coordinator {
     enum coordinator_result result;
     bool recovering;    // begun by a participant: everybody is probed, nobody prepared
     bool skips_forget;  // set by the caller: a watermark tells participants instead
+    bool has_room;      // a part was prepared while none was postponed, and none was resent since
     // The participant that is prepared before any other is asked; `count` = all are asked at once.
     uint32_t first;
     // Set by the caller: the participant that every request with this id has, or else the home. It
@@ -90,6 +92,9 @@ void coordinator_abandon(struct coordinator *self);
 // Participant `i` has refused its prepare without logging it. If no other was asked, the attempt
 // ends without any record. That ABORTED says nothing about other attempts: none may follow.
 void coordinator_withdraw(struct coordinator *self, uint32_t i);
+// Participant `i` had no room for its prepare, perhaps because of this attempt's other parts.
+// Returns true if the prepare will be resent. Otherwise the caller reports silence.
+bool coordinator_postpone(struct coordinator *self, uint32_t i);
 // What participant `i` wants to be sent now; the caller sends it and calls coordinator_sent. After
 // an answer BUSY, and after silence, the caller lets some time pass first.
 enum coordinator_send coordinator_next(const struct coordinator *self, uint32_t i);

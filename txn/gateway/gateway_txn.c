@@ -506,6 +506,11 @@ static bool awaits_full_shard(const struct gateway_txn *txn) {
            txn->participants[txn->coordinator.first].state != COMMAND_TXN_PREPARED;
 }
 
+// A throttled write names its own delay, which the client waits out without holding locks.
+static bool lacks_room(const struct router_result *result) {
+    return result->status == STATUS_OVERLOADED && result->retry_after_ms == 0;
+}
+
 static void prepare_done(struct router_call *call, const struct router_result *result) {
     struct gateway_member *member =
         (struct gateway_member *)(void *)((char *)call - offsetof(struct gateway_member, call));
@@ -523,7 +528,7 @@ static void prepare_done(struct router_call *call, const struct router_result *r
         note_wait(txn, &answer);
         if (answer.state == COMMAND_TXN_PREPARED) { gateway__full_note(member, false); }
         take_answer(txn, i, COORDINATOR_SEND_PREPARE, &answer, &result->certificate);
-    } else {
+    } else if (!lacks_room(result) || !coordinator_postpone(&txn->coordinator, i)) {
         note_refusal(txn, result);
         coordinator_on_silence(&txn->coordinator, i, COORDINATOR_SEND_PREPARE);
         if (result->status == STATUS_NO_SPACE) {
@@ -598,7 +603,8 @@ static void end_prepares(struct gateway_txn *txn) {
     if (txn->coordinator.phase == COORDINATOR_PREPARING && may_keep) { return; }
     cancel_prepares(txn);
     for (uint32_t i = 0; i < txn->coordinator.count; i++) {
-        if (coordinator_next(&txn->coordinator, i) == COORDINATOR_SEND_PREPARE) {
+        if (coordinator_next(&txn->coordinator, i) == COORDINATOR_SEND_PREPARE ||
+            txn->participants[i].postponed) {
             coordinator_on_silence(&txn->coordinator, i, COORDINATOR_SEND_PREPARE);
         }
     }

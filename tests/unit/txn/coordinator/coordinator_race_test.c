@@ -361,6 +361,9 @@ static void act(struct race *race) {
         // Which request was out does not matter beyond its kind in this phase.
         const bool preparing = actor->self.phase == COORDINATOR_PREPARING;
         const bool probes = actor->self.recovering || actor->participants[shard].silent;
+        // The leader had no room, but a duplicate of the prepare may still arrive.
+        const bool overloaded = !probes && prng_chance(prng, 1, 2);
+        if (overloaded && coordinator_postpone(&actor->self, shard)) { return; }
         coordinator_on_silence(&actor->self, shard,
                                preparing ? kinds[probes ? 1 : 0] : COORDINATOR_SEND_COMMIT);
     } else if (prng_chance(prng, 1, 150)) {

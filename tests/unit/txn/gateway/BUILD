@@ -35,6 +35,7 @@ lightcone_cc_library(
     "gateway_forget_test",
     "gateway_full_test",
     "gateway_memory_test",
+    "gateway_overload_test",
     "gateway_partial_test",
     "gateway_queue_test",
     "gateway_range_test",

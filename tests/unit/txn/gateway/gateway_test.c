@@ -484,6 +484,7 @@ static void test_gateway_refusals_of_the_router(void **state) {
     client_put_two(f->world, &f->client, 1, 1000);
     world_prepared(f->world, WORLD_A, 5);
     world_silence(f->world, world_prepare(f->world, WORLD_B, NULL), STATUS_OVERLOADED);
+    world_silence(f->world, world_prepare(f->world, WORLD_B, NULL), STATUS_OVERLOADED);
     assert_int_equal(f->client.ended, 0);
     world_resolved(f->world, WORLD_B, COMMAND_DECIDE_PROBE, COMMAND_TXN_ABORTED, 0);
     world_resolved(f->world, WORLD_A, COMMAND_DECIDE_ABORT, COMMAND_TXN_ABORTED, 0);
@@ -496,7 +497,8 @@ static void test_gateway_refusals_of_the_router(void **state) {
     client_put_two(f->world, &f->client, 2, 1000);
     f->world->refuse = STATUS_OK;
     world_advance(f->world, 0);
-    world_resolved(f->world, WORLD_A, COMMAND_DECIDE_PROBE, COMMAND_TXN_ABORTED, 0);
+    world_resolved(f->world, WORLD_B, COMMAND_DECIDE_PROBE, COMMAND_TXN_ABORTED, 0);
+    world_resolved(f->world, WORLD_A, COMMAND_DECIDE_ABORT, COMMAND_TXN_ABORTED, 0);
     assert_int_equal(f->client.result.status, STATUS_OVERLOADED);
 }
 
