@@ -263,6 +263,11 @@ class SurvivalTest(ReplaceCase):
         self.assertEqual((periods[0], len(periods)), (second, 6))
         exports = (pb.RecordExportRequest(keyspace_id=self.keyspace_id, at=self.txn("put a 3"), earlier_periods=it) for it in (False, True))
         self.assertEqual([periods[1].to_bytes(8, "little") in self.exported(it) for it in exports], [False, True])
+        with Cluster(1, extra="dev_max_cluster_version: 13") as older:
+            node = older.found().nodes[0]
+            cli("backup", "restore", self.dir, "--into", request.keyspace, address=node.rpc, timeout=180)
+            message, = rpc.OutboxStub(node.channel).Show(request, timeout=60).effects
+        self.assertEqual((message.effect.payload, list(message.earlier_periods)), (b"z", []))
 
     def exported(self, request):
         page = self.node.admin.RecordExport(request, timeout=60)

@@ -273,4 +273,5 @@ class RunnersTest(JobCase):
             self.cli(f"backup restore --all {source}")
             self.assertEqual(fields(), saved)
             self.assertEqual({it["state"] for it in self.jobs().values()}, {"paused"})
-            self.assertNotIn("lightcone-jobs", self.cli("keyspace list"))
+            if "lightcone-jobs" in self.cli("keyspace list"):  # for the ledger's checkpoint, without any lock or status
+                self.assertEqual([self.cli(f"kv count lightcone-jobs {it}") for it in ("", "--prefix ledger/")], ["1\n"] * 2)
