@@ -6,6 +6,7 @@ cluster_suite(
         "outbox_test": ["//tests/bench:load"],
         "queue_test": ["//tests/cluster/security:visit"],
     },
+    full = ["many_feeds_test"],
     slow = {
         "feed_test": [
             "FeedTest.test_a_file_and_a_topic_reveal_a_reset_that_the_feed_slept_through",
@@ -56,4 +57,5 @@ cluster_suite(
             "WatchTest.test_a_stalled_watch_says_so_even_if_quiet",
         ],
     },
+    tags = {"many_feeds_test": ["exclusive"]},  # its 200 processes would starve other tests
 )
