@@ -5,7 +5,8 @@ from ctypes import POINTER, byref, c_char_p, c_int, c_int64, c_size_t, c_void_p
 from typing import Any
 
 LIBRARY = ctypes.CDLL("librdkafka.so.1")
-PARTITIONS, BROKERS, PRODUCE, BEGINNING = 4, 3, 0, -2
+PARTITIONS, BROKERS, PRODUCE, FETCH, BEGINNING = 4, 3, 0, 1, -2
+REQUEST_TIMED_OUT, TOPIC_AUTHORIZATION_FAILED = 7, 29
 
 
 class Message(ctypes.Structure):
@@ -45,6 +46,12 @@ class Kafka:
 
     def fail_next(self, error: int) -> None:
         call("mock_push_request_errors_array", self.cluster, PRODUCE, c_size_t(1), byref(c_int(error)))
+
+    def fail_fetches(self, error: int, count: int) -> None:
+        """Stops this reader for good, so that another one gets the errors."""
+        for partition in range(PARTITIONS):
+            call("consume_stop", self.topic, partition)
+        call("mock_push_request_errors_array", self.cluster, FETCH, c_size_t(count), (c_int * count)(*[error] * count))
 
     def set_leader(self, partition: int, broker: int) -> None:
         """Broker -1 leaves the partition without a leader."""

@@ -167,7 +167,9 @@ static enum status check_known(const struct command_follower *stored,
     if (is_rival && next->fence <= stored->fence && hlc_before(now, stored->leased_until)) {
         return STATUS_ALREADY_EXISTS;
     }
-    return hlc_before(stored->until, order->until_min) || moves_back(order, stored->at)
+    const bool has_started_over = order->until_min.v != 0 && stored->at.v == 0;
+    return has_started_over || hlc_before(stored->until, order->until_min) ||
+                   moves_back(order, stored->at)
                ? STATUS_SNAPSHOT_TOO_OLD
                : STATUS_OK;
 }

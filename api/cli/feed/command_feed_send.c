@@ -3,6 +3,7 @@
 // retries transient errors itself. A step returns false once the command has to end.
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/key.h"
+#include "api/cli/base/progress.h"
 #include "api/cli/base/retry.h"
 #include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
@@ -30,6 +31,7 @@ struct feed {
     const char *skip;               // event IDs; may be NULL
     struct feed_position position;  // what is delivered
     struct feed_record record;
+    struct feed_lease lease;
     struct wait next_save;
     uint64_t saved;      // the position that the cluster has
     uint64_t announced;  // the last resolved timestamp that was sent
@@ -54,6 +56,7 @@ static bool retries(struct feed *self, enum status st, const struct err *err) {
 
 static void note_saved(struct feed *self) {
     self->next_save = wait_start(SAVE_MS, 0);
+    self->lease.saved_ns = progress_now_ns();
     if (self->position.phase != FEED_STREAMING) { return; }
     self->saved = self->position.at;
     runner_report_position(self->saved);
@@ -83,7 +86,8 @@ static bool claim(struct feed *self) {
     feed__record_init(&self->record, self->cli->session, self->name, buf_slice(&self->range.start),
                       buf_slice(&self->range.end));
     self->record.follower.process = hash64(slice_make(random, sizeof(random)), 0) | 1;
-    self->record.lease_ms = LEASE_MS;
+    self->record.lease_ms = self->lease.lease_ms = LEASE_MS;
+    self->lease.record = &self->record;
     do {
         st = claim_when_free(self, &err);
     } while (retries(self, st, &err));
@@ -100,7 +104,6 @@ static bool claim(struct feed *self) {
 }
 
 static bool save_if_due(struct feed *self) {
-    if (self->err.status != STATUS_OK) { return false; }
     if (!wait_is_over(&self->next_save)) { return true; }
     const uint32_t failures = self->cluster.failures;
     struct err err = {0};
@@ -116,10 +119,6 @@ static bool save_if_due(struct feed *self) {
 }
 
 // --- Sending
-
-static bool keep_lease(void *self) {
-    return !interrupt_came() && save_if_due(self);
-}
 
 // Saving renews the record, and stops a sender that was replaced.
 static bool idle(struct feed *self, uint32_t ms) {
@@ -373,16 +372,15 @@ static enum cli_exit run(struct cli *cli) {
     self->cli = self->cluster.cli = self->receiver.cli = cli;
     self->name = cli->args.operands[1];
     self->batch.timeout_ms = cli->timeout_ms;
-    self->batch.keep_lease = keep_lease;
-    self->batch.ctx = self;
     buf_init(&self->batch.bytes, TEXT_BUF_MAX);
     enum cli_exit exit = read_options(self);
     if (exit == CLI_OK) { exit = sink_open(cli, true, &self->batch.sink); }
     if (exit == CLI_OK) { exit = session_connect(cli, &how); }
     if (exit == CLI_OK) {
         interrupt_catch();
-        if (claim(self)) {
+        if (claim(self) && feed__lease_start(&self->lease, &self->err) == STATUS_OK) {
             send_all(self);
+            feed__lease_stop(&self->lease);
             hand_over(self);
         }
         if (self->err.status == STATUS_WRONG_CLUSTER && self->progress > 0 &&

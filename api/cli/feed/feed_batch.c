@@ -36,14 +36,6 @@ static void start(struct feed_batch *self, struct parcel *parcel, struct lc_deli
     self->sink->start(self->sink, parcel);
 }
 
-static void await(struct feed_batch *self, const struct parcel *parcel) {
-    bool has_lease = true;
-    while (parcel->attempt.sent_ns != 0 && parcel->attempt.result == BREAKER_PENDING) {
-        self->sink->work(self->sink);
-        has_lease = has_lease && self->keep_lease(self->ctx);
-    }
-}
-
 static bool is_refused(const struct parcel *parcel) {
     return parcel->attempt.result == BREAKER_INVALID || parcel->attempt.result == BREAKER_REJECTED;
 }
@@ -113,7 +105,9 @@ static const struct feed_event *send_round(struct feed_batch *self, bool sends_a
     }
     const struct feed_event *failed = NULL;
     for (const struct feed_event *it = self->events; it < end; it++) {
-        await(self, &it->parcel);
+        while (is_under_way(it)) {
+            self->sink->work(self->sink);
+        }
         if (it->parcel.attempt.sent_ns == 0 || is_delivered(it)) { continue; }
         if (failed == NULL || (is_refused(&it->parcel) && !is_refused(&failed->parcel))) {
             failed = it;
@@ -155,7 +149,9 @@ static void post(struct feed_batch *self, uint32_t count, struct parcel *parcel)
     struct lc_delivery request = {.payload = buf_slice(&body),
                                   .id = slice_from_string(self->request_id)};
     start(self, parcel, &request);
-    await(self, parcel);
+    while (parcel->attempt.result == BREAKER_PENDING) {
+        self->sink->work(self->sink);
+    }
     buf_deinit(&body);
 }
 

@@ -12,6 +12,8 @@
 #include "api/cli/sink/sink.h"
 #include "txn/command/command_follower.h"
 
+#include <pthread.h>
+
 // --- The position
 
 // In the order of a feed's life. The cluster stores the numbers.
@@ -32,8 +34,8 @@ struct feed_record {
     struct follower_record follower;
     const char *name;
     uint32_t lease_ms;  // of the next claim or save
+    uint64_t origin;    // read-only: a hash of the cluster, the keyspace and the name
     uint64_t started;   // read-only: tells it from earlier feeds of its name; 0 = it has only pins
-    bool is_new;        // read-only: this process has created it
     uint64_t saved;     // private: the position in the cluster
 };
 void feed__record_init(struct feed_record *self, const struct session *session, const char *name,
@@ -47,8 +49,24 @@ NODISCARD enum status feed__claim(struct feed_record *self, struct feed_position
 // Renews the record, and moves it forward to the position. Fails as feed__claim does.
 NODISCARD enum status feed__advance(struct feed_record *self, const struct feed_position *position,
                                     struct err *err);
+// Renews only the lease. Another thread may be saving.
+void feed__renew(struct feed_record *self, uint32_t lease_ms);
 NODISCARD enum status feed__store_reset(const struct session *session, const char *name,
                                         struct err *err);
+
+// --- The lease
+
+// Renews a sender's lease while its own thread waits for the receiver, and so cannot save.
+struct feed_lease {
+    struct feed_record *record;
+    uint32_t lease_ms;
+    _Atomic uint64_t saved_ns;  // when the sender last saved
+    // Private.
+    atomic_bool is_stopping;
+    pthread_t thread;
+};
+NODISCARD enum status feed__lease_start(struct feed_lease *self, struct err *err);
+void feed__lease_stop(struct feed_lease *self);
 
 // --- Resets that no sender has witnessed
 
@@ -56,7 +74,7 @@ NODISCARD enum status feed__store_reset(const struct session *session, const cha
 void feed__add_origin(const struct feed_record *self, json_t *event);
 // Compares a claimed record with the last `resolved` event at its destination. SNAPSHOT_TOO_OLD: the
 // nodes were reset since that event, and the feed is now marked. IO: the destination is unreadable.
-NODISCARD enum status feed__check_receiver(const struct feed_record *self, struct sink *sink,
+NODISCARD enum status feed__check_receiver(struct feed_record *self, struct sink *sink,
                                            struct err *err);
 
 // --- The size of a webhook's requests
@@ -100,8 +118,6 @@ struct feed_event {
 struct feed_batch {
     struct sink *sink;
     uint32_t timeout_ms;
-    bool (*keep_lease)(void *ctx);  // called while the receiver takes its time, until it fails
-    void *ctx;
     struct buf bytes;
     uint32_t count;
     uint32_t

@@ -79,9 +79,11 @@ static enum status load(const struct feed_record *self, struct stored *out, stru
                    out->fence, fence);
 }
 
-static enum status check_history(const struct session *session, const struct stored *stored,
-                                 bool is_new, struct err *err) {
+// Also sets the record's origin.
+static enum status check_history(struct feed_record *self, const struct stored *stored, bool is_new,
+                                 struct err *err) {
     ARENA_SCOPE;
+    const struct session *session = self->follower.session;
     if (stored->position.phase == FEED_RESET) {
         return err_set(err, STATUS_SNAPSHOT_TOO_OLD, FEED_RESET_TEXT);
     }
@@ -92,6 +94,8 @@ static enum status check_history(const struct session *session, const struct sto
     }
     const Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err);
     if (map == NULL) { return err->status; }
+    self->origin = hash64(slice_make(map->cluster_id.data, map->cluster_id.len),
+                          self->follower.id + session->keyspace);
     for (size_t i = 0; i < map->n_keyspaces && is_new; i++) {
         const Lightcone__V1__Keyspace *it = map->keyspaces[i];
         if (it->id == session->keyspace && it->previously_named_at != 0 &&
@@ -113,6 +117,11 @@ static enum status check_history(const struct session *session, const struct sto
 
 // --- Writing
 
+// The text belongs to the arena.
+static const char *owner_of(const struct feed_record *self) {
+    return arena_format(FEED_PIN_OWNER "%.*s", NAME_SHOWN, self->name);
+}
+
 // Completes `how` from the position. The texts belong to the arena.
 static struct follower_position describe(const struct feed_record *self,
                                          const struct feed_position *position, uint64_t fence,
@@ -122,15 +131,16 @@ static struct follower_position describe(const struct feed_record *self,
     memcpy(state + 1, position->cursor, position->cursor_size);
     how.at = position->at;
     how.state = slice_make(state, 1 + position->cursor_size);
-    how.owner = arena_format(FEED_PIN_OWNER "%.*s", NAME_SHOWN, self->name);
+    how.owner = owner_of(self);
     how.pin_owner = arena_format("%s %x %" PRIx64 " %" PRIx64, how.owner, position->phase,
                                  position->at, max_u64(fence, follower_fence()));
     how.lease_ms = self->lease_ms;
     return how;
 }
 
-static enum status explain(const struct feed_record *self, bool must_exist, struct err *err) {
-    if (err->status == STATUS_INVALID_ARGUMENT) {
+static enum status explain(const struct feed_record *self, const struct stored *stored,
+                           bool must_exist, struct err *err) {
+    if (err->status == STATUS_INVALID_ARGUMENT && stored->started != 0) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "feed %.40s follows another range of keys: repeat its --prefix, --start and "
                        "--end, or use a new name with `--after now --scan`",
@@ -153,7 +163,7 @@ static enum status claim(struct feed_record *self, struct stored *stored, bool m
                  (struct follower_position){.until_min = must_exist, .resumes = true});
     struct stored claimed = {.id = stored->id};
     if (follower_claim(&self->follower, &position, note_shard, &claimed, err) != STATUS_OK) {
-        return explain(self, must_exist, err);
+        return explain(self, stored, must_exist, err);
     }
     if (self->follower.is_claimed) { *stored = claimed; }
     self->saved = stored->position.at;
@@ -178,16 +188,16 @@ enum status feed__claim(struct feed_record *self, struct feed_position *position
     enum status st = check_name(self->name, err);
     if (st == STATUS_OK) { st = load(self, &stored, err); }
     if (st != STATUS_OK) { return st; }
-    self->is_new = stored.position.phase == FEED_MISSING;
-    if (self->is_new && position->at == 0) {
+    const bool is_new = stored.position.phase == FEED_MISSING;
+    if (is_new && position->at == 0) {
         return err_set(err, STATUS_NOT_FOUND,
                        "feed %.40s has no position: it is new, or its pin expired or was released, "
                        "or the keyspace was replaced; pass `--after now` or create a new job, with "
                        "--scan for the current rows",
                        self->name);
     }
-    if (self->is_new) { stored.position = *position; }
-    st = check_history(self->follower.session, &stored, self->is_new, err);
+    if (is_new) { stored.position = *position; }
+    st = check_history(self, &stored, is_new, err);
     if (st == STATUS_OK) { st = claim(self, &stored, false, err); }
     if (st == STATUS_OK) { *position = stored.position; }
     return st;
@@ -199,7 +209,7 @@ static enum status advance_pins(struct feed_record *self, const struct feed_posi
     struct stored stored;
     enum status st = load(self, &stored, err);
     if (st == STATUS_OK && stored.position.phase != FEED_MISSING) {
-        st = check_history(self->follower.session, &stored, false, err);
+        st = check_history(self, &stored, false, err);
     }
     if (st != STATUS_OK) { return st; }
     stored.position.phase = (enum feed_phase)max_u64(stored.position.phase, position->phase);
@@ -219,10 +229,18 @@ enum status feed__advance(struct feed_record *self, const struct feed_position *
         self, position, 0,
         (struct follower_position){.previous = self->saved, .resumes = position->at < self->saved});
     if (follower_save(&self->follower, &next, NULL, NULL, err) != STATUS_OK) {
-        return explain(self, true, err);
+        return explain(self, &(struct stored){0}, true, err);
     }
     self->saved = max_u64(self->saved, position->at);
     return STATUS_OK;
+}
+
+void feed__renew(struct feed_record *self, uint32_t lease_ms) {
+    ARENA_SCOPE;
+    const struct follower_position same = {
+        .owner = owner_of(self), .lease_ms = lease_ms, .resumes = true};
+    if (!self->follower.is_claimed) { return; }
+    (void)!follower_save(&self->follower, &same, NULL, NULL, &(struct err){0});
 }
 
 enum status feed_reserve(const struct session *session, const char *name,

@@ -7,7 +7,6 @@
 #include "api/cli/feed/feed_internal.h"
 #include "api/client/epoch.h"
 #include "api/proto/errors.h"
-#include "dataplane/base/checksum.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -17,47 +16,50 @@
 
 // The text belongs to the arena.
 static const char *stream_of(const struct feed_record *self) {
-    return arena_format("%016" PRIx64, hash64_u64(self->follower.id ^ self->started));
+    return arena_format("%016" PRIx64 "-%" PRIx64, self->origin, self->started);
 }
 
 void feed__add_origin(const struct feed_record *self, json_t *event) {
     ARENA_SCOPE;
-    if (self->started == 0) { return; }
     cli_json_string(event, "stream", stream_of(self));
     cli_json_string(event, "epoch",
                     arena_format("%" PRIu64, lc_client_epoch(self->follower.session->client)));
 }
 
-static uint64_t number_in(const json_t *event, const char *name) {
-    const char *digits = json_string_value(json_object_get(event, name));
-    return digits != NULL ? strtoull(digits, NULL, 10) : 0;
+static const char *text_in(const json_t *event, const char *name) {
+    const char *text = json_string_value(json_object_get(event, name));
+    return text != NULL ? text : "";
 }
 
-// A timestamp is announced only once it is stored. The epoch also reveals a run that was too short
-// to store one.
-static enum status check_event(const struct feed_record *self, struct slice text, struct err *err) {
-    json_t *event = json_loadb((const char *)text.data, text.size, 0, NULL);
-    const enum status st =
-        number_in(event, "timestamp") > self->saved
-            ? STATUS_WRONG_CLUSTER
-            : lc_client_check_epoch(self->follower.session->client, number_in(event, "epoch"), err);
-    json_decref(event);
-    if (st != STATUS_WRONG_CLUSTER) { return st; }
-    const enum status marked = feed__store_reset(self->follower.session, self->name, err);
-    return marked == STATUS_OK ? err_set(err, STATUS_SNAPSHOT_TOO_OLD, FEED_RESET_TEXT) : marked;
+// Returns WRONG_CLUSTER after a reset. Copies of running nodes may keep the epoch, but a timestamp
+// is announced only once it is stored.
+static enum status check_event(const struct feed_record *self, const json_t *event,
+                               struct err *err) {
+    if (self->started != 0 && strcmp(text_in(event, "stream"), stream_of(self)) == 0 &&
+        strtoull(text_in(event, "timestamp"), NULL, 10) > self->saved) {
+        return STATUS_WRONG_CLUSTER;
+    }
+    return lc_client_check_epoch(self->follower.session->client,
+                                 strtoull(text_in(event, "epoch"), NULL, 10), err);
 }
 
-enum status feed__check_receiver(const struct feed_record *self, struct sink *sink,
-                                 struct err *err) {
+enum status feed__check_receiver(struct feed_record *self, struct sink *sink, struct err *err) {
     ARENA_SCOPE;
-    if (self->is_new || self->started == 0 || sink->find_last == NULL) { return STATUS_OK; }
-    const char *member = arena_format("\"stream\":\"%s\"", stream_of(self));
+    if (sink->find_last == NULL) { return STATUS_OK; }
+    const char *member = arena_format("\"stream\":\"%016" PRIx64, self->origin);
     struct buf last;
     buf_init(&last, TEXT_BUF_MAX);
     enum status st = sink->find_last(sink, slice_from_string(member), &last, err);
-    if (st == STATUS_OK && last.size > 0) { st = check_event(self, buf_slice(&last), err); }
+    if (st == STATUS_OK && last.size > 0) {
+        json_t *event = json_loadb((const char *)last.data, last.size, 0, NULL);
+        st = check_event(self, event, err);
+        json_decref(event);
+    }
     buf_deinit(&last);
-    return st;
+    if (st != STATUS_WRONG_CLUSTER) { return st; }
+    // This fails if another sender has taken over, and so may have written that event.
+    st = feed__advance(self, &(struct feed_position){FEED_RESET, .at = self->saved}, err);
+    return st == STATUS_OK ? err_set(err, STATUS_SNAPSHOT_TOO_OLD, FEED_RESET_TEXT) : st;
 }
 
 // --- A reset that a sender or a runner has outlived

@@ -4,6 +4,7 @@
 // sealed, so it reveals old copies of the nodes' files. An epoch misses those that were made while
 // it lasted, such as volume snapshots.
 #include "api/cli/backup/live/backup_live.h"
+#include "api/cli/base/retry.h"
 #include "api/cli/ledger/ledger.h"
 #include "api/cli/ledger/ledger_internal.h"
 #include "api/cli/session/call.h"
@@ -124,14 +125,17 @@ enum status ledger_pin_set(struct follower_record *record, const struct ledger_w
               writer->head.count);
     text_base64(&state, slice_make(writer->head.root.bytes, LEDGER_HASH_SIZE));
     const char *text = text_string(&state);
-    const struct follower_position position = {at, LEDGER_PIN_OWNER, slice_from_string(text),
-                                               .pin_owner =
-                                                   arena_format(LEDGER_PIN_OWNER " %s", text),
-                                               .checks = writer->tree->count > writer->head.count};
-    const enum status st =
-        out_present != NULL
-            ? follower_claim(record, &position, retain_note_present, out_present, err)
-            : follower_save(record, &position, NULL, NULL, err);
+    struct follower_position position = {at, LEDGER_PIN_OWNER, slice_from_string(text),
+                                         .pin_owner = arena_format(LEDGER_PIN_OWNER " %s", text),
+                                         .checks = writer->tree->count > writer->head.count};
+    enum status st = out_present != NULL
+                         ? follower_claim(record, &position, retain_note_present, out_present, err)
+                         : follower_save(record, &position, NULL, NULL, err);
+    // A shard that is down may never return, so its changes are sealed without the check.
+    if (position.checks && out_present == NULL && retry_is_transient(st)) {
+        position.checks = false;
+        st = follower_save(record, &position, NULL, NULL, err);
+    }
     buf_deinit(&state);
     return st;
 }

@@ -76,7 +76,8 @@ enum status kafka_tail_find(const struct kafka_tail *self, struct slice text, st
                             .timeout_ms = self->timeout_ms, .text = text, .found = out};
     if (reader.handle == NULL) {
         rd_kafka_conf_destroy(settings);
-        return err_set(err, STATUS_INVALID_ARGUMENT, "%s", cause);
+        return err_set(err, STATUS_IO, "cannot read the Kafka topic with these settings: %s",
+                       cause);
     }
     reader.topic = rd_kafka_topic_new(reader.handle, self->topic, NULL);
     const rd_kafka_resp_err_t error =
@@ -84,6 +85,7 @@ enum status kafka_tail_find(const struct kafka_tail *self, struct slice text, st
     if (reader.topic != NULL) { rd_kafka_topic_destroy(reader.topic); }
     rd_kafka_destroy(reader.handle);
     if (error == RD_KAFKA_RESP_ERR_NO_ERROR) { return STATUS_OK; }
-    return err_set(err, error == RD_KAFKA_RESP_ERR__TIMED_OUT ? STATUS_UNAVAILABLE : STATUS_IO,
-                   "cannot read the Kafka topic: %s", rd_kafka_err2str(error));
+    return err_set(
+        err, error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ? STATUS_IO : STATUS_UNAVAILABLE,
+        "cannot read the Kafka topic: %s", rd_kafka_err2str(error));
 }

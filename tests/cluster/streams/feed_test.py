@@ -19,7 +19,7 @@ import unittest
 
 from active_case import ActiveCase
 from cluster import LIGHTCONE, shard_space, wait
-from kafka_mock import Kafka
+from kafka_mock import REQUEST_TIMED_OUT, TOPIC_AUTHORIZATION_FAILED, Kafka
 from peak_memory import check_peak
 from slow_sync import SlowDisk
 from stubs import pb
@@ -517,7 +517,7 @@ class FeedTest(TopicCase):
 
     def test_a_file_and_a_topic_reveal_a_reset_that_the_feed_slept_through(self):
         kafka, path = self.use_kafka(""), self.folder / "changes"
-        sinks = {"topic": self.sink, "file": ["--file", path], "unaffected": ["--file", path]}
+        sinks = {"topic": self.sink, "file": ["--file", path], "unaffected": ["--file", path], "younger": ["--file", path]}
 
         def send(name):
             return self.command("feed", "send", self.name, name, *sinks[name], "--after", self.start, "--prefix", name,
@@ -529,17 +529,43 @@ class FeedTest(TopicCase):
             wait(lambda: sum(it.get("value") == value and it["key"].startswith(name)
                              for it in lines(path) + [json.loads(it[2]) for it in kafka.read()]) >= 200, 60, "the changes")
             self.stop(sender)
-        for name in sinks:
+        for name in "topic", "file", "unaffected":
             deliver(name, "kept")
         self.restart_nodes(shutil.copytree)
-        deliver("topic", "undone")
-        deliver("file", "undone")
+        for name in "topic", "file", "younger":
+            deliver(name, "undone")
         self.restart_nodes(lambda data, copy: (shutil.rmtree(data), shutil.move(copy, data)))
         deliver("unaffected", "new")
-        for name in "topic", "file":
+        kafka.fail_fetches(REQUEST_TIMED_OUT, 1)
+        for name in "topic", "file", "younger":
             self.ends(send(name), 1, "position is lost: all nodes were reset")
         path.unlink()
         self.ends(send("file"), 1, "position is lost: all nodes were reset")
+
+    def test_a_sender_that_may_not_read_its_topic_still_delivers(self):
+        kafka = self.use_kafka("")
+        sender = self.begin()
+        self.read_kafka(kafka, self.start)
+        self.stop(sender)
+        kafka.fail_fetches(TOPIC_AUTHORIZATION_FAILED, 100)
+        last, sender = self.write(b"later"), self.send()
+        self.says(sender, "would go unnoticed")
+        wait(lambda: int(self.pins()[0]["at"]) >= last, 60, "the delivery")
+
+    def test_a_successors_events_are_no_sign_of_a_reset(self):
+        kafka = self.use_kafka("")
+        kafka.delay(300)
+        former = self.begin()
+        self.says(former, "Ctrl-C")
+        former.send_signal(signal.SIGSTOP)
+        kafka.delay(0)
+        successor = self.send(LIGHTCONE_FENCE=1)
+        self.read_kafka(kafka, self.write(b"a"))
+        self.stop(successor)
+        former.send_signal(signal.SIGCONT)
+        self.ends(former, 1, "another sender has taken over")
+        self.send()
+        self.read_kafka(kafka, self.write(b"b"))
 
     def test_a_sender_keeps_its_lease_during_a_slow_request(self):
         arrived, released = threading.Event(), threading.Event()

@@ -6,6 +6,7 @@ import pathlib
 import shutil
 import signal
 import subprocess
+import time
 import unittest
 
 import grpc
@@ -174,6 +175,14 @@ class PartialResetTest(unittest.TestCase):
         self.save(self.start(*backup), b"z-new")
         self.run_cli("backup", "restore", self.folder / "backup", "--into", "again")
         self.assertEqual([json.loads(it)["key"] for it in self.run_cli("kv", "export", "again").stdout.splitlines()], ["z-kept", "z-new"])
+
+    def test_a_ledger_seals_what_it_has_of_a_shard_that_is_lost(self):
+        follower = self.start("ledger", "follow", "shop", "--to", self.folder / "ledger", "--signing-key", self.folder / "key.key", "--interval", "8s")
+        before = int(json.loads(follower.stdout.readline())["records"])
+        self.run_cli("kv", "put", "shop", "z-last", "v")
+        time.sleep(4)  # for the change to arrive
+        self.victim.kill()
+        self.assertGreater(int(json.loads(follower.stdout.readline())["records"]), before + 1)
 
     def test_a_running_backup_notices_it_too(self):
         follower = self.start("backup", "follow", "shop", "--to", self.folder / "backup", "--interval", "1s")

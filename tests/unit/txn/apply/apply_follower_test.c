@@ -235,6 +235,10 @@ static void test_a_missed_check_stops_the_earlier_followers_until_they_start_ove
     assert_int_equal(SAVE(2, .at = f.clock), STATUS_SNAPSHOT_TOO_OLD);
     assert_int_equal(CLAIM(2, .at = f.clock), STATUS_SNAPSHOT_TOO_OLD);
     assert_int_equal(CLAIM(.id = 2), STATUS_OK);
+    struct command_retain old_chain =
+        order_for(COMMAND_RETAIN_CLAIM, (struct command_follower){2, .at = at});
+    old_chain.until_min = at;
+    assert_int_equal(apply_order(old_chain), STATUS_SNAPSHOT_TOO_OLD);
     assert_int_equal(SAVE(2, .at = f.clock), STATUS_OK);
 }
 
