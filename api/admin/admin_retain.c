@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// ShardRetain and FollowerSet: one order to the leader of a shard. A claim or a check then goes to all
-// shards, and ends at the first.
+// ShardRetain and FollowerSet: one order to the leader of a shard. A claim or a check then goes to
+// all shards, and ends at the first.
 #include "api/admin/admin_keyspace.h"
 #include "dataplane/base/assert.h"
 #include "txn/command/command_retain.h"

@@ -55,8 +55,8 @@ void command_followers_encode(struct codec_writer *w, const struct command_follo
 void command_followers_decode(struct codec_reader *r, struct command_followers *out);
 void command_followers_deinit(struct command_followers *self);
 
-// Reveals a shard that was reset to an older copy than the first shard's. A check visits every shard,
-// and is named by a timestamp of the first.
+// Reveals a shard that was reset to an older copy than the first shard's. A check visits every
+// shard, and is named by a timestamp of the first.
 struct command_checks {
     struct hlc_ts seen;       // the latest check that has reached this shard
     struct hlc_ts completed;  // first shard: the latest that has reached all

@@ -35,8 +35,8 @@ enum command_retain_action {
     COMMAND_RETAIN_HOLD,   // lowers the hold, removes the pin with that id, and acts as CHECK
     COMMAND_RETAIN_MOVE,   // replaces the hold with a copy of the first shard's
     COMMAND_RETAIN_CHECK,  // notes the check `at`; `until_min` is the last completed one
-    // First shard: the check `at` is complete, and `until_min` is the latest that a shard has missed.
-    // Fails if that has undone the follower `id`.
+    // First shard: the check `at` is complete, and `until_min` is the latest that a shard has
+    // missed. Fails if that has undone the follower `id`.
     COMMAND_RETAIN_CHECKED,
     COMMAND_RETAIN_ACTION_COUNT
 };

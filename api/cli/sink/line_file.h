@@ -11,6 +11,6 @@
 // Creates the file if necessary, appends whole lines, and syncs them. After another writer's crash,
 // some may be written twice. Returns 0 or an errno value. EWOULDBLOCK: the file is locked.
 int line_file_append(const char *path, struct slice lines);
-// Appends to `out` the last line that contains the text, if that is within the last 16 MiB. Returns 0
-// or an errno value.
+// Appends to `out` the last line that contains the text, if that is within the last 16 MiB.
+// Returns 0 or an errno value.
 int line_file_find_last(const char *path, struct slice text, struct buf *out);

@@ -41,9 +41,10 @@ struct sink {
     void (*destroy)(struct sink *self);
     // NULL unless the destination has partitions. It waits for the answer.
     enum status (*count_partitions)(struct sink *self, uint32_t *out_count, struct err *err);
-    // NULL for a webhook. Appends to `out` the last line, or record of the first partition, that has
-    // the text, if it is near the end. IO: the sender is unable to read its destination.
-    enum status (*find_last)(struct sink *self, struct slice text, struct buf *out, struct err *err);
+    // NULL for a webhook. Appends to `out` the last line, or record of the first partition, that
+    // has the text, if it is near the end. IO: the sender is unable to read its destination.
+    enum status (*find_last)(struct sink *self, struct slice text, struct buf *out,
+                             struct err *err);
     bool takes_lines;  // a feed's payload must be JSON lines
 };
 

@@ -72,7 +72,8 @@ static void work(struct sink *sink) {
     buf_reset(&self->lines);
 }
 
-static enum status find_last(struct sink *sink, struct slice text, struct buf *out, struct err *err) {
+static enum status find_last(struct sink *sink, struct slice text, struct buf *out,
+                             struct err *err) {
     const char *path = ((struct file *)sink)->options.target;
     const int error = line_file_find_last(path, text, out);
     return error == 0 ? STATUS_OK : err_set(err, STATUS_IO, "%s: %s", path, strerror(error));

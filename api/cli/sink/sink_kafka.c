@@ -280,7 +280,8 @@ static enum status count_partitions(struct sink *sink, uint32_t *out_count, stru
 }
 
 // Listing the partitions gives the better message if the brokers are out of reach.
-static enum status find_last(struct sink *sink, struct slice text, struct buf *out, struct err *err) {
+static enum status find_last(struct sink *sink, struct slice text, struct buf *out,
+                             struct err *err) {
     const struct kafka *self = (struct kafka *)sink;
     const struct kafka_tail tail = {self->settings, self->topic, self->timeout_ms};
     const enum status st = count_partitions(sink, &(uint32_t){0}, err);
