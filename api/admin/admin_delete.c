@@ -128,6 +128,20 @@ static enum status make_command(struct admin_call *call, struct retiring *self, 
     return catalog_retire_check(node_core_catalog(admin__core(call)), command, err);
 }
 
+static void propose(struct admin_call *call) {
+    const struct retiring *self = call->progress;
+    struct codec_writer w = codec_rewrite(&call->payload);
+    catalog_retire_encode(&w, &self->command);
+    ASSERT(w.status == STATUS_OK);
+    admin__change(call, reply);
+}
+
+static void delete_if_unfollowed(struct admin_call *call) {
+    const struct retiring *self = call->progress;
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    admin__require_no_feeds(call, catalog_siblings(catalog, self->command.keyspace), propose);
+}
+
 static void delete_if_reachable(struct admin_call *call) {
     const struct retiring *self = call->progress;
     const struct catalog *catalog = node_core_catalog(admin__core(call));
@@ -143,7 +157,7 @@ static void delete_if_reachable(struct admin_call *call) {
         admin__fail(call, err.status, NULL, err.message);
         return;
     }
-    admin__change(call, reply);
+    delete_if_unfollowed(call);
 }
 
 static void retire(struct admin_call *call, enum catalog_retire_step step, const char *event) {
@@ -154,15 +168,13 @@ static void retire(struct admin_call *call, enum catalog_retire_step step, const
     self->command.step = step;
     const enum status st = make_command(call, self, &err);
     if (admin__failed(call, st, &err)) { return; }
-    struct codec_writer w;
-    codec_writer_init(&w, &call->payload);
-    catalog_retire_encode(&w, &self->command);
-    ASSERT(w.status == STATUS_OK);
     call->progress = self;
-    if (step == CATALOG_RETIRE_DELETE && shard_is_home(self->command.keyspace) && !request->force) {
+    if (step != CATALOG_RETIRE_DELETE || request->force) {
+        propose(call);
+    } else if (shard_is_home(self->command.keyspace)) {
         admin__ask_homes(call, shard_keyspace_serial(self->command.keyspace), delete_if_reachable);
     } else {
-        admin__change(call, reply);
+        delete_if_unfollowed(call);
     }
 }
 

@@ -272,12 +272,36 @@ static enum status take_order(struct admin_call *call, const struct catalog_keys
     return st != STATUS_OK || request->heir[0] == '\0' ? st : take_heir(call, order, err);
 }
 
-void admin__change_homes(struct admin_call *call, const struct catalog_keyspace *keyspace) {
+static struct shard_homes homes_to_remove(struct admin_call *call,
+                                          const struct catalog_set_homes *command) {
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    const struct shard_homes homes = catalog_siblings(catalog, command->keyspace);
+    struct shard_homes removed = {0};
+    for (uint32_t i = 0; i < homes.count; i++) {
+        const struct catalog_keyspace *home = catalog_keyspace_by_id(catalog, homes.keyspaces[i]);
+        if (shard_is_home(home->id) &&
+            catalog_region_place(command->regions, slice_from_string(catalog_region_of(home))) >=
+                CATALOG_REGIONS_MAX) {
+            removed.keyspaces[removed.count++] = home->id;
+        }
+    }
+    return removed;
+}
+
+static void start_change(struct admin_call *call) {
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
-    struct node_home_order order;
+    start(call, call->progress, request->by);
+}
+
+void admin__change_homes(struct admin_call *call, const struct catalog_keyspace *keyspace) {
+    struct node_home_order *order = call->progress = admin__alloc(call, sizeof(*order));
     struct err err;
-    if (admin__failed(call, take_order(call, keyspace, &order, &err), &err)) { return; }
-    start(call, &order, request->by);
+    if (admin__failed(call, take_order(call, keyspace, order, &err), &err)) { return; }
+    if (order->force) {
+        start_change(call);
+    } else {
+        admin__require_no_feeds(call, homes_to_remove(call, &order->command), start_change);
+    }
 }
 
 void admin__restore_home(struct admin_call *call, const struct catalog_keyspace *home) {

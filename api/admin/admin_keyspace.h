@@ -45,6 +45,15 @@ void admin__alter(struct admin_call *call, const struct catalog_alter_keyspace *
 uint32_t admin__altered(const struct admin_call *call);
 void admin__add_swap_warnings(struct admin_call *call, Lightcone__V1__KeyspaceAlterResponse *out);
 
+// --- Change feeds ---
+// Invariants: only a request with `force` deletes a keyspace that has a feed, or discards its
+//             history.
+
+// Fails the call if one of the keyspaces has a feed, and calls `next` otherwise. Overwrites
+// call->payload.
+void admin__require_no_feeds(struct admin_call *call, struct shard_homes keyspaces,
+                             void (*next)(struct admin_call *call));
+
 // --- Active-active keyspaces ---
 // Invariants: what homes must agree on is changed only through their base name.
 

@@ -107,6 +107,20 @@ static void step(struct admin_call *call) {
     }
 }
 
+// The new keyspace loses its history too. That of a restore has had no clients.
+static struct shard_homes losing_history(struct admin_call *call,
+                                         const struct catalog_alter_keyspace *command,
+                                         bool restored) {
+    struct shard_homes all = {0};
+    if (command->replaced != 0) {
+        all = catalog_siblings(node_core_catalog(admin__core(call)), command->replaced);
+    }
+    if (!restored && all.count < SHARD_HOMES_MAX) {
+        all.keyspaces[all.count++] = command->keyspace;
+    }
+    return all;
+}
+
 void admin__alter(struct admin_call *call, const struct catalog_alter_keyspace *command,
                   void (*reply)(struct admin_call *call)) {
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
@@ -122,7 +136,11 @@ void admin__alter(struct admin_call *call, const struct catalog_alter_keyspace *
         if (command->replaced != 0 && !restored && !request->force) {
             node_swap_require_empty_outbox(&self->steps);
         }
-        step(call);
+        if (request->force) {
+            step(call);
+        } else {
+            admin__require_no_feeds(call, losing_history(call, command, restored), step);
+        }
         return;
     }
     struct codec_writer w = codec_rewrite(&call->payload);

@@ -32,7 +32,7 @@ static const struct args_option options[] = {
     {.name = "replace",
      .kind = ARGS_FLAG,
      .help = "with --name: atomically delete the keyspace that currently has that name; fails if "
-             "it has outbox messages"},
+             "it has outbox messages, or either has a change feed"},
     {.name = "homes",
      .kind = ARGS_TEXT,
      .placeholder = "A,B",
@@ -46,7 +46,8 @@ static const struct args_option options[] = {
      .kind = ARGS_FLAG,
      .help = "with --homes: remove homes at once, without their unreplicated commits and outbox "
              "messages; with --heir: accept that stock may be sold twice; with --replace: leave "
-             "outbox messages in the replaced keyspace, and skip its shards that do not respond"},
+             "outbox messages in the replaced keyspace, and skip its shards that do not respond; "
+             "with --homes or --replace: end change feeds"},
 };
 
 // A node of a former release passes over the fields that it does not know.

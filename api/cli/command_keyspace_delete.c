@@ -25,7 +25,7 @@ static const struct args_option options[] = {
 static const struct args_option force_option = {
     .name = "force",
     .kind = ARGS_FLAG,
-    .help = "delete an active-active keyspace even if a home is unreachable"};
+    .help = "delete the keyspace even if it has a change feed, or a home that is unreachable"};
 
 static void print(struct cli *cli, const Lightcone__V1__Keyspace *keyspace, const char *outcome,
                   bool is_kept) {

@@ -67,6 +67,8 @@ static inline bool shard_before_end(struct slice key, struct slice end) {
 #define SHARD_CATALOG ((struct shard_id){1})
 // Nodes recognize the pins of `backup follow` by this prefix of their owner.
 #define SHARD_FOLLOW_PIN_OWNER "backup follow by "
+// The owner of a feed's pin continues with the feed's name.
+#define SHARD_FEED_PIN_OWNER SHARD_FOLLOW_PIN_OWNER "feed "
 // Holds the locks and the status of jobs. Runners create it, and backups skip it.
 #define SHARD_JOBS_KEYSPACE "lightcone-jobs"
 

@@ -71,6 +71,7 @@ static struct backup_restore spec_of(const struct args *args) {
         .replace = args_flag(args, "replace") || args->operand_count == 0,
         .abort = args_flag(args, "abort"),
         .swap = args_flag(args, "swap"),
+        .force = args_flag(args, "force"),
         .allow_empty = args_flag(args, "allow-empty"),
         .lossy = args_flag(args, "lossy"),
         .all = args_flag(args, "all"),
@@ -381,9 +382,9 @@ static const char *misuse_of(const struct args *args, const struct backup_restor
     if (spec->trusts_grants && strcmp(args_text(args, "from"), "live") == 0) {
         return "--grants cannot be used with --from live";
     }
-    if (!spec->replace &&
-        (spec->swap || args_flag(args, "include-locks") || args_has(args, "effects"))) {
-        return "--swap, --include-locks and --effects require --replace";
+    if (!spec->replace && (spec->swap || spec->force || args_flag(args, "include-locks") ||
+                           args_has(args, "effects"))) {
+        return "--force, --swap, --include-locks and --effects require --replace";
     }
     return spec->swap && args_has(args, "effects") ? "--swap cannot be used with --effects" : NULL;
 }
@@ -480,6 +481,9 @@ static const struct args_option options[] = {
     {.name = "swap",
      .kind = ARGS_FLAG,
      .help = "with --replace: swap in a new keyspace; use this if the old one has lost a shard"},
+    {.name = "force",
+     .kind = ARGS_FLAG,
+     .help = "with --replace: swap keyspaces even if that ends a change feed"},
     {.name = "include-locks",
      .kind = ARGS_FLAG,
      .help = "has no effect; accepted for compatibility"},

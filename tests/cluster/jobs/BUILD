@@ -13,6 +13,7 @@ cluster_suite(
             "CommandsTest.test_deleting_a_job_abandons_changes_only_by_force",
             "CommandsTest.test_deleting_a_job_keeps_the_pin_that_another_shares",
             "CommandsTest.test_jobs_get_their_keyspace_at_the_upgrade",
+            "CommandsTest.test_only_force_deletes_or_swaps_a_keyspace_that_has_a_feed",
         ],
         "job_runners_test": [
             "RunnersTest.test_a_backup_with_one_hung_keyspace_is_restarted",
@@ -24,6 +25,7 @@ cluster_suite(
             "RunnersTest.test_a_runner_takes_only_jobs_whose_data_may_be_in_its_region",
             "RunnersTest.test_a_sender_that_hangs_is_restarted",
             "RunnersTest.test_a_slow_receiver_is_not_a_hang",
+            "RunnersTest.test_only_force_ends_the_feed_of_a_home",
             "RunnersTest.test_slow_responses_are_not_hangs",
             "RunnersTest.test_slow_work_and_outages_are_not_hangs",
             "RunnersTest.test_the_job_of_a_home_runs_at_any_home_and_moves_with_a_restore",

@@ -148,6 +148,31 @@ class CommandsTest(JobCase):
             self.cli(f"job delete {name} --force")
         self.assertEqual((self.jobs(), self.json("pin list shop")["pins"]), ({}, []))
 
+    def test_only_force_deletes_or_swaps_a_keyspace_that_has_a_feed(self):
+        restore = f"backup restore {self.folder}/saved --into shop --replace --swap"
+        self.cli(f"backup create shop --to {self.folder}/saved")
+        self.cli("keyspace create other")
+        self.create_feed()
+        self.cli("kv put shop undelivered 1")
+        for line in "keyspace delete shop", "keyspace alter other --name shop --replace", "keyspace alter shop --name other --replace", restore:
+            self.assertIn("would end feed feed,", self.cli(line, 1))
+        runner = self.runner()
+        self.catch_up("feed")
+        self.assertEqual(self.keys(), {"undelivered", "marker"})
+        runner.terminate()
+        self.assertEqual(runner.wait(60), 0)
+        for number, line in enumerate((f"{restore} --resume", "keyspace alter other --name shop --replace", "keyspace delete shop")):
+            self.create_feed(name=f"feed{number}")
+            self.assertIn("would end feed", self.cli(line, 1))
+            self.cli(f"{line} --force")
+
+    def test_a_feed_with_pins_protects_its_keyspace_until_they_are_released(self):
+        self.start_at_version_13()
+        self.send_by_hand("key")
+        self.assertIn("would end feed feed,", self.cli("keyspace delete shop", 1))
+        self.cli(f"pin release shop {self.json('pin list shop')['pins'][0]['id']}")
+        self.cli("keyspace delete shop")
+
     def test_a_feed_that_cannot_start_is_not_created(self):
         def fence(action, **more):
             request = pb.KeyspaceFenceRequest(keyspace_id=shop, restore=restore_id(staging), action=action, **more)

@@ -250,6 +250,19 @@ class RunnersTest(JobCase):
         self.catch_up("backup", keyspace="baskets@region2")
         self.assertEqual(self.jobs()["backup"]["keyspace"], "baskets@region2")
 
+    def test_only_force_ends_the_feed_of_a_home(self):
+        self.cluster = self.enterContext(Cluster(3)).found()
+        self.node = self.cluster.nodes[0]
+        self.cli("keyspace create carts --everywhere")
+        self.cli(f"backup create carts@region1 --to {self.folder}/once")
+        self.cli(f"job create feed feed --keyspace carts@region2 --to {self.folder}/feed")
+        restore = f"backup restore {self.folder}/once --into carts --replace"
+        for line in "keyspace delete carts", "keyspace alter carts --homes region1,region3", restore:
+            self.assertRegex(self.cli(line, 1), "would end (a )?feed")
+        self.cli("kv put carts@region2 key 1")
+        self.cli("keyspace alter carts --homes region1,region2")
+        self.cli(f"{restore} --force")
+
     def test_runners_share_the_jobs(self):
         runners = {self.runner().pid for _ in range(2)}
         for number in range(6):

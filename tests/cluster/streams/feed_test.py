@@ -279,7 +279,7 @@ class FeedTest(TopicCase):
         sender = self.begin()
         self.reach(self.start)
         self.cluster.create("replacement", shards=1)
-        self.cli("keyspace", "alter", "replacement", "--name", self.name, "--replace")
+        self.cli("keyspace", "alter", "replacement", "--name", self.name, "--replace", "--force")
         self.ends(sender, 1, "deleted")
         self.ends(self.begin(), 1, "position is lost")
         self.cli("keyspace", "delete", self.name)

@@ -14,6 +14,7 @@ lightcone_cc_library(
         "//api/cli/bulk",
         "//api/cli/session",
         "//dataplane/base",
+        "//dataplane/shard",
         "//txn/command",
         "//txn/crdt",
     ],

@@ -12,6 +12,7 @@
 #include "api/cli/session/operation.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/shard/shard.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -55,6 +56,28 @@ static enum status check_old_homes(struct restoring *self) {
     return STATUS_OK;
 }
 
+// The node enforces this at the swap, but by then the old homes are fenced.
+static enum status check_feeds(struct restoring *self) {
+    ARENA_SCOPE;
+    for (size_t i = 0; i < self->old.count && !self->spec->force; i++) {
+        Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+        request.keyspace_id = self->old.items[i].id;
+        const Lightcone__V1__ShardRetainResponse *first =
+            self->old.items[i].reachable
+                ? CALL(&self->session, ShardRetain, &request, &(struct err){0})
+                : NULL;
+        for (size_t k = 0; first != NULL && k < first->n_pins; k++) {
+            const struct slice owner = slice_from_string(first->pins[k]->owner);
+            if (!slice_has_prefix(owner, SLICE_LITERAL(SHARD_FEED_PIN_OWNER))) { continue; }
+            return err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                           "this would end a feed of %s, and abandon its undelivered changes: "
+                           "first run `job delete` or `pin release`, or use --force",
+                           self->old.items[i].name);
+        }
+    }
+    return STATUS_OK;
+}
+
 static enum status find_target(struct restoring *self) {
     const struct backup_restore *spec = self->spec;
     enum status st = backup_home_list(&self->session, spec->into, &self->old, &self->err);
@@ -65,6 +88,7 @@ static enum status find_target(struct restoring *self) {
     }
     const struct session first = backup_home_session(&self->session, &self->old.items[0]);
     st = check_old_homes(self);
+    if (st == STATUS_OK) { st = check_feeds(self); }
     return st == STATUS_OK ? backup_describe(&first, &self->replaced, &self->err) : st;
 }
 
@@ -207,6 +231,7 @@ static enum status give_name(struct restoring *self) {
     request.keyspace = self->name;
     request.name = (char *)self->spec->into;
     request.replace = self->old.count > 0;
+    request.force = request.replace && self->spec->force;
     request.replaced_ids = copied;
     request.n_replaced_ids = self->old.count;
     request.by = by;

@@ -528,6 +528,7 @@ static enum status give_settings_and_name(struct restoring *self) {
     if (!self->in_place) {
         request.name = (char *)self->spec->into;
         request.replace = self->target.keyspace != 0;
+        request.force = request.replace && self->spec->force;
     }
     request.by = by;
     request.retention_ms = settings->retention_ms;

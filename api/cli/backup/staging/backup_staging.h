@@ -48,7 +48,8 @@ struct backup_restore {
     bool resume;
     bool replace;
     bool abort;
-    bool swap;  // replaces by renaming instead of in place
+    bool swap;   // replaces by renaming instead of in place
+    bool force;  // a swap may end change feeds
     bool keep_effects;
     bool allow_empty;
     bool lossy;     // of concurrent values, the newest is enough
