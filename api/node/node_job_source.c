@@ -64,23 +64,24 @@ static void restrict_to(const struct catalog *catalog, const struct catalog_keys
                    common[0] != '\0' ? common : PROTO_JOB_NO_REGION);
 }
 
-static bool is_read(const struct node_job_source *source, const struct catalog_keyspace *keyspace) {
-    if (source->name[0] != '\0') { return keyspace->id == source->keyspace; }
-    return !catalog_keyspace_is_deleted(keyspace) && !shard_is_staging(keyspace->name) &&
-           strcmp(keyspace->name, SHARD_JOBS_KEYSPACE) != 0;
+// A backup also completes the logs of deleted keyspaces, which it finds by their names.
+static bool is_read(const struct node_job_source *source, bool is_backup,
+                    const struct catalog_keyspace *keyspace) {
+    if (source->name[0] == '\0') {
+        return !shard_is_staging(keyspace->name) &&
+               strcmp(keyspace->name, SHARD_JOBS_KEYSPACE) != 0;
+    }
+    return keyspace->id == source->keyspace ||
+           (is_backup && strcmp(keyspace->name, source->name) == 0);
 }
 
-static bool allows_any_region(const struct catalog_job *job) {
-    Lightcone__V1__JobSpec *spec = lightcone__v1__job_spec__unpack(NULL, job->spec_size, job->spec);
-    const bool allows = spec != NULL && spec->any_region;
-    if (spec != NULL) { lightcone__v1__job_spec__free_unpacked(spec, NULL); }
-    return allows;
-}
-
-static void find_regions(const struct catalog *catalog, struct node_job_source *source) {
+static void find_regions(const struct catalog *catalog, bool is_backup,
+                         struct node_job_source *source) {
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
         const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
-        if (is_read(source, keyspace)) { restrict_to(catalog, keyspace, source->regions); }
+        if (is_read(source, is_backup, keyspace)) {
+            restrict_to(catalog, keyspace, source->regions);
+        }
     }
     for (uint32_t i = 0; i < catalog_node_count(catalog) && source->regions[0] != '\0'; i++) {
         const struct catalog_node *node = catalog_node_at(catalog, i);
@@ -95,9 +96,13 @@ struct node_job_source node_job_source(const struct catalog *catalog,
     struct node_job_source source = {0};
     find_keyspace(catalog, job, &source);
     // Until then, some nodes may not report regions, and a job cannot have --any-region.
-    if (catalog_cluster_version(catalog) >= CLUSTER_VERSION_JOB_OPTIONS &&
-        !allows_any_region(job)) {
-        find_regions(catalog, &source);
+    if (catalog_cluster_version(catalog) < CLUSTER_VERSION_JOB_OPTIONS) { return source; }
+    Lightcone__V1__JobSpec *spec = lightcone__v1__job_spec__unpack(NULL, job->spec_size, job->spec);
+    if (spec == NULL || !spec->any_region) {
+        find_regions(catalog,
+                     spec == NULL || spec->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_BACKUP,
+                     &source);
     }
+    if (spec != NULL) { lightcone__v1__job_spec__free_unpacked(spec, NULL); }
     return source;
 }

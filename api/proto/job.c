@@ -238,8 +238,8 @@ bool proto_job_has_region(const char *regions, struct slice region) {
 const char *proto_job_runner_advice(const char *regions, char out[ERR_MESSAGE_SIZE]) {
     if (regions[0] == '\0') { return "start `job run`"; }
     if (strcmp(regions, PROTO_JOB_NO_REGION) == 0) {
-        return "no region may hold all keyspaces: back them up separately, or replace the job with "
-               "--any-region";
+        return "no region may hold all keyspaces that it reads: erase deleted ones, back them up "
+               "separately, or replace the job with --any-region";
     }
     (void)snprintf(out, ERR_MESSAGE_SIZE,
                    "its data may be only in %.160s: start `job run --region REGION` there",

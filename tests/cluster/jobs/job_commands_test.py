@@ -410,6 +410,17 @@ class CommandsTest(JobCase):
         self.runner("--region", "region1")
         self.catch_up("local", keyspace="local")
 
+    def test_a_backup_stays_in_the_regions_of_a_deleted_keyspace_until_it_is_erased(self):
+        self.cli("keyspace alter shop --regions region1")
+        self.cli(f"job create backup all --all --to {self.folder}/all")
+        self.cli(f"job create backup one --keyspace shop --to {self.folder}/one")
+        self.cli(f"job create outbox mail --keyspace shop --topic mail --to {self.folder}/mail")
+        self.cli("keyspace create next")
+        self.cli("keyspace alter next --name shop --replace")
+        self.assertEqual({name: it.get("regions") for name, it in self.jobs().items()}, {"all": "region1", "one": "region1", "mail": None})
+        self.cli("keyspace erase shop")
+        self.assertEqual({it.get("regions") for it in self.jobs().values()}, {None})
+
     def test_the_lag_shows_without_any_runner(self):
         self.cli(f"job create outbox mail --keyspace shop --topic mail --to {self.folder}/mail")
         self.assertIn("job run", self.reaches("mail", "waiting")["problem"])
