@@ -9,10 +9,12 @@
 #include "api/cli/session/session.h"
 #include "dataplane/shard/shard.h"
 
-#define FEED_PIN_OWNER SHARD_FOLLOW_PIN_OWNER "feed "
+#define FEED_PIN_OWNER SHARD_FEED_PIN_OWNER
 
 // Returns the id of the pin that holds the feed's position.
 uint64_t feed_pin_id(const char *name);
+// Returns whether the pin is that of a feed which has yet to deliver all rows of its --scan.
+bool feed_pin_is_scanning(const Lightcone__V1__Pin *pin);
 
 struct feed_start {
     struct slice start;

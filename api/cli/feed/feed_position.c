@@ -57,6 +57,13 @@ static void note_pin(struct stored *self, const Lightcone__V1__Pin *pin) {
     self->fence = max_u64(self->fence, strtoull(next, &next, 16));
 }
 
+bool feed_pin_is_scanning(const Lightcone__V1__Pin *pin) {
+    struct stored stored = {0};
+    if (strstr(pin->owner, FEED_PIN_OWNER) != pin->owner) { return false; }
+    (pin->follower != NULL ? note_record : note_pin)(&stored, pin);
+    return stored.position.phase == FEED_SCANNING;
+}
+
 static void note_shard(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
     struct stored *self = ctx;
     self->gc = max_u64(self->gc, shard->gc);

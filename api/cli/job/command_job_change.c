@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // `job pause`, `resume` and `delete`. Each can be run again after an interruption.
+#include "api/cli/base/retry.h"
 #include "api/cli/base/wait.h"
+#include "api/cli/feed/feed.h"
 #include "api/cli/job/job.h"
 #include "api/cli/session/operation.h"
 #include "api/cli/session/retain.h"
@@ -17,7 +19,6 @@ const Lightcone__V1__JobChangeResponse *job_change(struct cli *cli, Lightcone__V
     request.name = (char *)name;
     request.id = id;
     request.spec = spec;
-    request.paused = action == JOB_ACTION(CREATE) && spec->kind == JOB_KIND(FEED);
     request.by = by;
     return ASK(cli, JobChange, &request, NULL);
 }
@@ -51,7 +52,14 @@ static struct job_claim *halt(struct cli *cli, const Lightcone__V1__Job *job) {
         return NULL;
     }
     struct job_claim *claim = job_claim_of(cli, job);
-    if (job_claim_take(claim, JOB_STOP_MS, &err) == STATUS_OK) { return claim; }
+    if (job_claim_take(claim, JOB_STOP_MS, &err) == STATUS_OK) {
+        // A feed can have a position before anyone has reported it.
+        if (job->spec->kind == JOB_KIND(FEED) && job->keyspace_id != 0) {
+            job_claim_add_pin(claim,
+                              (struct job_pin){job->keyspace_id, feed_pin_id(job_feed_name(job))});
+        }
+        return claim;
+    }
     err_wrap(&err, "the job is paused, but may not have stopped yet");
     cli->failure = cli_fail_err(cli, &err, "run the command again");
     return NULL;
@@ -104,12 +112,9 @@ static enum status check_delivered(const struct session *source, const Lightcone
     enum status st = STATUS_OK;
     for (uint32_t i = 0; i < claim->pin_count && st == STATUS_OK; i++) {
         if (claim->pins[i].keyspace != source->keyspace) { continue; }
-        const struct job_backlog backlog = {claim->pins[i].id,
-                                            slice_make(spec->start.data, spec->start.len),
-                                            slice_make(spec->end.data, spec->end.len),
-                                            claim->position,
-                                            until,
-                                            .lacks_rows = spec->scan && claim->position == 0};
+        const struct job_backlog backlog = {
+            claim->pins[i].id, slice_make(spec->start.data, spec->start.len),
+            slice_make(spec->end.data, spec->end.len), claim->position, until};
         st = job_backlog_check(source, &backlog, err);
     }
     return st;
@@ -134,6 +139,22 @@ static struct job_claim *drain(struct cli *cli, const Lightcone__V1__Job *job) {
     return NULL;
 }
 
+static enum status release_pins(struct cli *cli, struct job_claim *claim, struct err *err) {
+    struct session source = *cli->session;
+    // A backup's pin belongs to its destination, and a ledger's to its key, so jobs may share them.
+    enum status st = job_claim_forget_shared_pins(claim, err);
+    for (uint32_t i = 0; i < claim->pin_count && st == STATUS_OK; i++) {
+        source.keyspace = claim->pins[i].keyspace;
+        st = retain_release(&source, claim->pins[i].id, err);
+        if (retry_is_transient(st) && args_flag(&cli->args, "force")) {
+            cli_warn(cli, "warning: a pin may stay for up to seven days: %s", err->message);
+            st = STATUS_OK;
+        }
+        if (st == STATUS_NOT_FOUND) { st = STATUS_OK; }
+    }
+    return st;
+}
+
 static enum cli_exit run_delete(struct cli *cli) {
     ARENA_SCOPE;
     const char *name = args_operand(&cli->args, 0);
@@ -141,15 +162,8 @@ static enum cli_exit run_delete(struct cli *cli) {
     if (job == NULL) { return cli->failure; }
     struct job_claim *claim = args_flag(&cli->args, "force") ? halt(cli, job) : drain(cli, job);
     if (claim == NULL) { return cli->failure; }
-    struct session source = *cli->session;
     struct err err = {0};
-    // A backup's pin belongs to its destination, and a ledger's to its key, so jobs may share them.
-    enum status st = job_claim_forget_shared_pins(claim, &err);
-    for (uint32_t i = 0; i < claim->pin_count && st == STATUS_OK; i++) {
-        source.keyspace = claim->pins[i].keyspace;
-        st = retain_release(&source, claim->pins[i].id, &err);
-        if (st == STATUS_NOT_FOUND) { st = STATUS_OK; }
-    }
+    enum status st = release_pins(cli, claim, &err);
     if (st == STATUS_OK) { st = job_claim_erase(claim, &err); }
     if (st != STATUS_OK) {
         err_wrap(&err, "the job is paused, but its pins could not be released");
@@ -176,7 +190,7 @@ static enum cli_exit run_delete(struct cli *cli) {
 static const struct args_option delete_options[] = {
     {.name = "force",
      .kind = ARGS_FLAG,
-     .help = "delete a feed or ledger even if it has undelivered changes"},
+     .help = "delete the job even if it has undelivered changes, or a shard is unavailable"},
 };
 
 COMMAND(pause, "stop a job, and keep its position",

@@ -7,6 +7,7 @@
 #include "api/cli/session/retain.h"
 #include "api/proto/job_fields.h"
 #include "dataplane/base/cluster_version.h"
+#include "dataplane/base/minmax.h"
 
 #include <string.h>
 
@@ -59,6 +60,11 @@ static enum cli_exit take_spec(struct cli *cli, const struct range *range,
             return cli_usage(cli, "--%s must not be empty", it->option);
         }
     }
+    // Not in proto_job_check, since existing jobs must keep running.
+    if (out->ca_file[0] != '\0' &&
+        slice_has_prefix(slice_from_string(out->destination), SLICE_LITERAL("http://"))) {
+        return cli_usage(cli, "--ca-file requires an https:// destination");
+    }
     // A shell's --tuples decides how a sender prints its keys, like those of any other command.
     out->tuples |= cli->tuples && (out->kind == JOB_KIND(OUTBOX) || out->kind == JOB_KIND(FEED));
     const enum cli_exit exit = feed_check_skip(cli);
@@ -68,21 +74,26 @@ static enum cli_exit take_spec(struct cli *cli, const struct range *range,
 
 // --- Creating
 
-// Gives a paused feed job its position: that of its name, or else the time of its creation.
-static enum status reserve(struct job_claim *claim, const Lightcone__V1__Job *job,
-                           const struct session *source, struct job_position old, struct err *err) {
-    const char *name = job_feed_name(job);
-    enum status st = job_claim_take(claim, JOB_STOP_MS, err);
-    if (st != STATUS_OK) { return st; }
-    job_claim_add_pin(claim, (struct job_pin){source->keyspace, feed_pin_id(name)});
-    claim->position = old.at;
-    st = job_claim_save(claim, err);
-    if (st != STATUS_OK) { return st; }
-    const Lightcone__V1__JobSpec *spec = job->spec;
+// A feed that has a position keeps it. `at` is where a new one starts.
+static enum status reserve(const struct session *source, const char *name,
+                           const Lightcone__V1__JobSpec *spec, uint64_t at, struct err *err) {
     const struct feed_start start = {slice_make(spec->start.data, spec->start.len),
-                                     slice_make(spec->end.data, spec->end.len), job->created,
-                                     spec->scan};
+                                     slice_make(spec->end.data, spec->end.len), at, spec->scan};
     return feed_reserve(source, name, &start, err);
+}
+
+// Records a new job's pin and position, unless a runner is already doing that. A position under the
+// job's ID could not be reserved earlier.
+static enum status adopt(struct job_claim *claim, const Lightcone__V1__Job *job,
+                         const struct session *source, struct job_position old, struct err *err) {
+    const char *name = job_feed_name(job);
+    enum status st = job_claim_take(claim, 0, err);
+    if (st != STATUS_OK) { return st == STATUS_CONDITION_FAILED ? STATUS_OK : st; }
+    job_claim_add_pin(claim, (struct job_pin){source->keyspace, feed_pin_id(name)});
+    claim->position = max_u64(claim->position, old.at);
+    st = job_claim_save(claim, err);
+    if (st != STATUS_OK || job->spec->shares_position) { return st; }
+    return reserve(source, name, job->spec, job->created, err);
 }
 
 // A feed job that does not share its position has a name of this form for it.
@@ -112,7 +123,7 @@ static enum status plan_feed(struct session *source, const char *name, Lightcone
                                            spec->keyspace)
                                  : STATUS_OK;
     }
-    if (spec->shares_position && !spec->scan) { return STATUS_OK; }
+    if (spec->shares_position && (!spec->scan || out->is_scanning)) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION, "feed %s already has a position: %s", name,
                    spec->shares_position
                        ? "omit --scan to continue from it, or choose another name to start over"
@@ -120,39 +131,56 @@ static enum status plan_feed(struct session *source, const char *name, Lightcone
                          "name");
 }
 
-// The job stays paused until it has a position, so that no runner starts it without one.
+// A position that was there before stays, and so does one that a job of this name may be using.
+static void release_new(struct cli *cli, const struct session *source, const char *name,
+                        struct job_position old) {
+    if (old.at == 0 && job_find(cli, name, true) == NULL && cli->failure == CLI_OK) {
+        (void)!retain_release(source, feed_pin_id(name), &(struct err){0});
+    }
+}
+
+// The position comes first, so an interruption leaves either a working job, or a position from
+// which the next attempt continues.
 static enum cli_exit create_feed(struct cli *cli, const char *name, Lightcone__V1__JobSpec *spec) {
     struct session source = *cli->session;
     struct job_position old = {0};
     struct err err = {0};
-    if (plan_feed(&source, name, spec, &old, &err) != STATUS_OK) {
+    uint64_t now = 0;
+    if (plan_feed(&source, name, spec, &old, &err) != STATUS_OK ||
+        job_find_present(&source, &now, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, NULL);
+    }
+    if (spec->shares_position && reserve(&source, name, spec, now, &err) != STATUS_OK) {
+        release_new(cli, &source, name, old);
+        err_wrap(&err, "the feed cannot start");
         return cli_fail_err(cli, &err, NULL);
     }
     const Lightcone__V1__JobChangeResponse *response =
         job_change(cli, JOB_ACTION(CREATE), name, 0, spec);
-    if (response == NULL) { return cli->failure; }
+    if (response == NULL) {
+        const enum cli_exit exit = cli->failure;
+        if (spec->shares_position) { release_new(cli, &source, name, old); }
+        return exit;
+    }
     const Lightcone__V1__Job *job = response->job;
     if (job == NULL) {
         return cli_fail_text(cli, STATUS_NOT_FOUND, "the job was deleted at once", NULL);
     }
     struct job_claim *claim = job_claim_of(cli, job);
-    if (reserve(claim, job, &source, old, &err) != STATUS_OK) {
+    if (adopt(claim, job, &source, old, &err) != STATUS_OK) {
         if (old.at == 0) {
             (void)!retain_release(&source, feed_pin_id(job_feed_name(job)), &(struct err){0});
         }
         if (claim->lock != NULL) { (void)!job_claim_erase(claim, &(struct err){0}); }
         const bool is_undone = job_change(cli, JOB_ACTION(DELETE), name, job->id, NULL) != NULL;
         err_wrap(&err, "the feed cannot start");
-        return cli_fail_err(cli, &err, is_undone ? NULL : "the job is paused; run `job delete`");
+        return cli_fail_err(cli, &err, is_undone ? NULL : "the job remains; run `job delete`");
     }
-    job_claim_release(claim);
     if (old.at != 0) {
         cli_warn(cli, "continuing feed %s after %s", name,
                  text_format_timestamp(old.at, (char[TEXT_SIZE]){0}));
     }
-    return job_change(cli, JOB_ACTION(RESUME), name, job->id, NULL) != NULL
-               ? job_report(cli, name, "created")
-               : cli->failure;
+    return job_report(cli, name, "created");
 }
 
 static enum cli_exit create(struct cli *cli, Lightcone__V1__JobSpec *spec) {

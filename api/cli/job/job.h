@@ -56,7 +56,7 @@ enum { JOB_STOP_MS = 30000 };  // a dead runner's lock expires sooner
 // Returns the job of that name, or NULL and cli->failure. If it `is_optional` and does not exist,
 // that is CLI_OK.
 const Lightcone__V1__Job *job_find(struct cli *cli, const char *name, bool is_optional);
-// `id` is 0 for a new job, which is paused if it is a feed. Returns NULL after a failure.
+// `id` is 0 for a new job. Returns NULL after a failure.
 const Lightcone__V1__JobChangeResponse *job_change(struct cli *cli, Lightcone__V1__JobAction action,
                                                    const char *name, uint64_t id,
                                                    Lightcone__V1__JobSpec *spec);
@@ -68,6 +68,7 @@ enum cli_exit job_report(struct cli *cli, const char *name, const char *outcome)
 
 struct job_position {
     uint64_t at;        // 0 = no shard has the pin
+    bool is_scanning;   // a feed has yet to deliver all rows of its --scan
     bool is_restoring;  // in place
 };
 NODISCARD enum status job_position_find(const struct session *session, uint64_t pin,
@@ -79,9 +80,8 @@ struct job_backlog {
     uint64_t pin;
     struct slice start;
     struct slice end;
-    uint64_t after;   // is known to be delivered, even if the pin is older
-    uint64_t until;   // 0 = now
-    bool lacks_rows;  // the first scan is unfinished
+    uint64_t after;  // is known to be delivered, even if the pin is older
+    uint64_t until;  // 0 = now
 };
 // FAILED_PRECONDITION if releasing the pin would abandon changes that can still be delivered.
 NODISCARD enum status job_backlog_check(const struct session *session,

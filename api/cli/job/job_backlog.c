@@ -2,6 +2,7 @@
 // A position always trails the present, so only a watch can tell whether anything lies between.
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
+#include "api/cli/feed/feed.h"
 #include "api/cli/job/job.h"
 #include "api/cli/session/retain.h"
 #include "api/client/watch_early.h"
@@ -22,6 +23,7 @@ static void note_shard(void *ctx, const Lightcone__V1__ShardRetainResponse *shar
     }
     for (size_t i = 0; i < shard->n_pins; i++) {
         if (shard->pins[i]->id != self->pin) { continue; }
+        position->is_scanning |= feed_pin_is_scanning(shard->pins[i]);
         const uint64_t at = max_u64(shard->pins[i]->at, 1);
         position->at = position->at != 0 ? min_u64(position->at, at) : at;
     }
@@ -29,10 +31,9 @@ static void note_shard(void *ctx, const Lightcone__V1__ShardRetainResponse *shar
 
 enum status job_position_find(const struct session *session, uint64_t pin, struct job_position *out,
                               struct err *err) {
-    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    request.keyspace_id = session->keyspace;
     *out = (struct job_position){0};
-    return retain_walk(session, request, note_shard, &(struct search){pin, out}, err);
+    return retain_find(session, (struct retain_query){pin, false}, note_shard,
+                       &(struct search){pin, out}, err);
 }
 
 enum status job_find_present(const struct session *session, uint64_t *out, struct err *err) {
@@ -69,7 +70,7 @@ enum status job_backlog_check(const struct session *session, const struct job_ba
     uint64_t first = 0;
     enum status st = job_position_find(session, backlog->pin, &position, err);
     if (st != STATUS_OK || position.at == 0) { return st; }
-    if (backlog->lacks_rows) {
+    if (position.is_scanning) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "the rows of --scan are not delivered yet");
     }
     const struct lc_watch_options options = {session->keyspace, backlog->start, backlog->end,

@@ -21,6 +21,7 @@ cluster_suite(
             "RunnersTest.test_a_frozen_machine_is_replaced",
             "RunnersTest.test_a_frozen_runner_is_replaced",
             "RunnersTest.test_a_killed_runner_is_replaced",
+            "RunnersTest.test_a_lost_shard_neither_hides_a_feed_job_nor_keeps_it",
             "RunnersTest.test_a_reset_of_all_nodes_ends_a_feed",
             "RunnersTest.test_a_runner_takes_only_jobs_whose_data_may_be_in_its_region",
             "RunnersTest.test_a_sender_that_hangs_is_restarted",

@@ -45,6 +45,7 @@ class CommandsTest(JobCase):
                 ("feed a --keyspace shop --to kafka://broker:9092", 2, "kafka://BROKERS/TOPIC"),
                 (f"feed a {hook} --keep 1d", 2, "does not apply to feed jobs"),
                 (f"feed a {hook} --ca-file=", 2, "must not be empty"),
+                ("feed a --keyspace shop --to http://example.com/a --secret-file s --ca-file ca", 2, "requires an https"),
                 (f"feed a {hook} --skip abc", 2, "event IDs"),
                 (f"outbox a {hook} --topic mail --skip 0123456789abcdef", 2, "does not apply to outbox jobs"),
                 ("feed a --keyspace shop --to /a --header-file h", 2, "with this destination"),
@@ -147,6 +148,55 @@ class CommandsTest(JobCase):
             self.reaches(name, state)
             self.cli(f"job delete {name} --force")
         self.assertEqual((self.jobs(), self.json("pin list shop")["pins"]), ({}, []))
+
+    def test_an_unfinished_scan_is_abandoned_only_by_force(self):
+        self.cli("kv put shop row poison")
+        self.receiver.refused = b"poison"
+        words = f"feed send shop feed --after now --scan --webhook {self.receiver.url}/feed --secret-file {self.folder}/hook.secret".split()
+        with subprocess.Popen([LIGHTCONE, "--address", self.node.rpc, *words], env={**os.environ, "no_proxy": "*"}, stderr=subprocess.PIPE) as sender:
+            self.assertTrue(any(b"--skip" in line for line in sender.stderr))
+            sender.terminate()
+        (pin,) = self.json("pin list shop")["pins"]
+        self.assertIn("rows of --scan", self.cli(f"pin release shop {pin['id']}", 1))
+        self.create_feed()
+        self.assertIn("rows of --scan", self.cli("job delete feed", 1))
+        self.forget_job()
+        self.create_feed("--scan")
+        self.receiver.refused = None
+        self.runner()
+        self.catch_up("feed")
+        self.assertEqual(self.keys(), {"row", "marker"})
+
+    def forget_job(self):
+        """Leaves the feed's position."""
+        self.node.admin.JobChange(pb.JobChangeRequest(action=pb.JOB_ACTION_DELETE, name="feed", id=int(self.jobs()["feed"]["id"])), timeout=30)
+
+    def test_an_interrupted_creation_leaves_a_working_feed(self):
+        def fence(action, **more):
+            request = pb.KeyspaceFenceRequest(keyspace_id=locks, restore=restore_id(staging), action=action, **more)
+            return self.node.admin.KeyspaceFence(request, timeout=30)
+
+        self.cli("keyspace create lightcone-jobs")
+        self.cli("keyspace create staging")
+        _, locks, staging = (it["id"] for it in self.json("keyspace list")["keyspaces"])
+        run = fence(pb.FENCE_ACTION_FENCE).run  # blocks the command once it has created the job
+        words = f"--timeout 5m job create feed feed --keyspace shop --to {self.receiver.url}/feed --secret-file hook.secret".split()
+        with subprocess.Popen([LIGHTCONE, "--address", self.node.rpc, *words]) as creator:
+            try:
+                wait(self.jobs, 60, "the job")
+            finally:
+                creator.kill()
+        self.assertEqual(creator.returncode, -signal.SIGKILL)
+        fence(pb.FENCE_ACTION_FINISH, run=run)
+        self.cli("kv put shop first 1")
+        self.assertIn("not delivered yet", self.cli("job delete feed", 1))
+        self.runner()
+        self.catch_up("feed")
+        self.assertEqual(self.keys(), {"first", "marker"})
+
+    def test_a_refused_feed_job_leaves_no_position(self):
+        self.assertIn("a-z", self.cli(f"job create feed Feed --keyspace shop --to {self.folder}/feed", 1))
+        self.assertEqual(self.json("pin list shop")["pins"], [])
 
     def test_only_force_deletes_or_swaps_a_keyspace_that_has_a_feed(self):
         restore = f"backup restore {self.folder}/saved --into shop --replace --swap"

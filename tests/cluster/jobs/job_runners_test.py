@@ -263,6 +263,17 @@ class RunnersTest(JobCase):
         self.cli("keyspace alter carts --homes region1,region2")
         self.cli(f"{restore} --force")
 
+    def test_a_lost_shard_neither_hides_a_feed_job_nor_keeps_it(self):
+        self.cluster = self.enterContext(Cluster(3)).found()
+        self.node = self.cluster.nodes[0]
+        self.cli("keyspace create shop --regions region3 --replicas 1")
+        self.create_feed()
+        self.cluster.nodes[2].kill()
+        wait(lambda: self.json("cluster status")["shard_leaderless_count"] == 1, 60, "the loss")
+        self.assertIn("would end feed feed,", self.cli("keyspace delete shop", 1))
+        self.cli("job delete feed --force --timeout 3s")
+        self.cli("keyspace delete shop")
+
     def test_runners_share_the_jobs(self):
         runners = {self.runner().pid for _ in range(2)}
         for number in range(6):
