@@ -46,6 +46,7 @@ lightcone_cc_library(
         "home_state.h",
         "stale.h",
         "watch_early.h",
+        "watch_lazy.h",
     ],
     alwayslink = True,
     visibility = ["//visibility:public"],

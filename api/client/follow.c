@@ -261,6 +261,14 @@ static enum status broke(struct lc_follow *self, struct err *err) {
     return st;
 }
 
+void lc__follow_reopen(struct lc_follow *self) {
+    if (self->call == NULL) { return; }
+    (void)hang_up(self, NULL);
+    self->connecting = self->node;
+    self->connecting_ns = lc__now_ns();
+    self->calls++;
+}
+
 enum status lc__follow_next(struct lc_follow *self, uint64_t until_ns, struct slice *out,
                             struct err *err) {
     ASSERT(!lc__is_own_thread(self->client));

@@ -55,6 +55,8 @@ bool lc__follow_deinit(struct lc_follow *self);
 // none came. Errors as those of lc_subscription_next.
 NODISCARD enum status lc__follow_next(struct lc_follow *self, uint64_t until_ns, struct slice *out,
                                       struct err *err);
+// Ends the present call, if any. The next one goes to the same node.
+void lc__follow_reopen(struct lc_follow *self);
 // Sends a SubscribeRequest with `count` answers, and keeps it until they are confirmed.
 void lc__follow_send(struct lc_follow *self, struct slice message, uint32_t count);
 typedef bool (*lc_match_fn)(const void *ctx, struct slice message);

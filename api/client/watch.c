@@ -6,9 +6,13 @@
 #include "api/client/homes.h"
 #include "api/client/lightcone_history.h"
 #include "api/client/watch_early.h"
+#include "api/client/watch_lazy.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
 #include <string.h>
+
+enum { REFRESH_MS = 5000 };
 
 struct lc_watch {
     struct lc_follow follow;
@@ -23,6 +27,9 @@ struct lc_watch {
     enum status broken;
     const char *refusal;  // why `broken` is INVALID_ARGUMENT
     uint64_t newest;      // the timestamp of the last change that was delivered
+    uint64_t idle_at;     // the latest that a node has sent
+    uint64_t goal;        // of the last refresh
+    uint64_t goal_ns;     // when that is no longer worth waiting for
     bool delivers_early;
     bool wants_writers;
     bool has_expirations;
@@ -61,6 +68,7 @@ struct lc_watch *lc_watch_open_with(struct lc_client *client,
     proto_put_uint(&w, 12, (flags & LC_WATCH_HOME_STATE) != 0);
     lc__put_raw(&w, client, options->keyspace);
     proto_put_uint(&w, 22, self->wants_writers);
+    proto_put_uint(&w, 23, (flags & LC_WATCH_LAZY) != 0);
     const bool oldest = (flags & LC_WATCH_OLDEST) != 0 && options->after == 0;
     self->broken = w.status != STATUS_OK ? w.status : resume_from(self, options->after, oldest);
     self->is_home = shard_is_home(options->keyspace);
@@ -88,6 +96,20 @@ struct lc_watch *lc_watch_open_key(struct lc_client *client, const struct lc_wat
 
 bool lc_watch_has_expirations(const struct lc_watch *self) {
     return self->has_expirations;
+}
+
+uint64_t lc_watch_idle_at(const struct lc_watch *self) {
+    return self->idle_at;
+}
+
+// A new stream resolves the present at once. It could not continue inside a timestamp.
+bool lc_watch_refresh(struct lc_watch *self) {
+    if (self->idle_at > max_u64(self->resolved, self->goal) && self->newest <= self->resolved) {
+        self->goal = self->idle_at;
+        self->goal_ns = lc__follow_until(REFRESH_MS);
+        lc__follow_reopen(&self->follow);
+    }
+    return self->resolved < self->goal && lc__now_ns() < self->goal_ns;
 }
 
 // The layout of lc_change is fixed, so an expiry is stored as a deletion with an expiry time.
@@ -185,6 +207,7 @@ static enum status take(struct lc_watch *self, struct slice message) {
         buf_reset(&self->held);
     }
     self->call = self->follow.calls;
+    if (fields.values[6] != 0) { self->idle_at = fields.values[6]; }
     const uint64_t resolved = fields.values[2];
     enum status st = fields.bytes[1].size > 0 ? buf_append(&self->held, message) : STATUS_OK;
     if (st != STATUS_OK) { return st; }

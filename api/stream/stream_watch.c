@@ -95,6 +95,7 @@ static enum status decode(struct slice message, struct request *out, struct err 
         if (field.number == 15) { out->initial = proto_get_bool(&r, &field); }
         if (field.number == 17) { config->oldest = proto_get_bool(&r, &field); }
         if (field.number == 22) { out->writers = proto_get_bool(&r, &field); }
+        if (field.number == 23) { config->lazy = proto_get_bool(&r, &field); }
         if (field.number == PROTO_RAW) { out->is_raw = proto_get_bool(&r, &field); }
     }
     if (r.status != STATUS_OK) { return stream__garbage(err); }
@@ -347,6 +348,7 @@ static bool fill(struct stream *stream, struct proto_writer *w) {
         const struct watch_cursor cursor = {stream->keyspace, self->resolved};
         proto_put_bytes(w, 4, watch_cursor_encode(cursor, (uint8_t[WATCH_CURSOR_SIZE]){0}));
     }
+    if (!has_news) { proto_put_fixed64(w, 6, watch_idle_at(self->watch).v); }
     return has_news;
 }
 

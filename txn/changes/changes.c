@@ -103,8 +103,8 @@ static void note_demand(struct changes_shard *shard, struct hlc_ts need) {
     }
 }
 
-// Follows the replica's closed timestamp. Returns whether it knows a leader.
-static bool follow(struct changes_shard *shard, struct replica *replica) {
+// Follows the replica's closed timestamp. Returns what holds that back.
+static enum replica_hold follow(struct changes_shard *shard, struct replica *replica) {
     struct replica_frontiers frontiers;
     if (shard->on_demand &&
         hlc_before(shard->closed, hlc_larger(shard->demanded, latest_of(shard)))) {
@@ -115,7 +115,7 @@ static bool follow(struct changes_shard *shard, struct replica *replica) {
     if (shard->urgent) { (void)!replica_read_closed(replica, &(struct replica_read){0}); }
     replica_frontiers(replica, &frontiers);
     shard->closed = hlc_larger(shard->closed, frontiers.closed);
-    return frontiers.leader.v != 0;
+    return frontiers.closed_hold;
 }
 
 // --- Readers ---
@@ -129,13 +129,20 @@ static uint64_t lifetime_ns(const struct changes_reader *reader) {
     return costly ? CHANGES_KEPT_NS : GONE_NS;
 }
 
+// An idle feed waits for no timestamp, so only this tells it that its replica is stuck.
+static enum command_changes_state state_for(const struct changes_reader *reader,
+                                            enum replica_hold hold) {
+    const bool lags =
+        hold == REPLICA_HELD_BY_APPLYING && reader->request.mode == COMMAND_WATCH_FETCH;
+    return lags || hold == REPLICA_HELD_BY_SILENCE ? COMMAND_CHANGES_UNLED : COMMAND_CHANGES_SERVED;
+}
+
 // Returns when the reader is to be looked at again.
-static uint64_t tend(struct changes_reader *reader, bool led, uint64_t now_ns) {
+static uint64_t tend(struct changes_reader *reader, enum replica_hold hold, uint64_t now_ns) {
     struct changes_shard *shard = reader->shard;
     const uint64_t due_ns = reader->asked_ns + COMMAND_WATCH_HOLD_NS;
     if (reader->waits && !reader->has_yielded) {
-        changes__serve(reader, led ? COMMAND_CHANGES_SERVED : COMMAND_CHANGES_UNLED,
-                       now_ns >= due_ns);
+        changes__serve(reader, state_for(reader, hold), now_ns >= due_ns);
     }
     changes__window_shrink(reader->window);
     if (reader->has_yielded) {
@@ -163,13 +170,13 @@ static void on_timer(void *ctx) {
         shard_destroy(self, shard);
         return;
     }
-    const bool led = follow(shard, replica);
+    const enum replica_hold hold = follow(shard, replica);
     shard->urgent = false;
     shard->awaited = false;
     timer_by(self->config.timers, &shard->timer, shard->asked_ns + CHANGES_KEPT_NS);
     for (struct changes_reader *next, *reader = shard->readers; reader != NULL; reader = next) {
         next = reader->hh.next;
-        timer_by(self->config.timers, &shard->timer, tend(reader, led, now_ns));
+        timer_by(self->config.timers, &shard->timer, tend(reader, hold, now_ns));
     }
     trim_notes(shard);
     mvcc_reader_destroy(self->cache_reader);  // it would keep its files on the disk

@@ -56,7 +56,7 @@ NODISCARD enum status command_watch_decode(struct slice encoded, struct command_
 enum command_changes_state {
     COMMAND_CHANGES_SERVED,
     COMMAND_CHANGES_WALKING,  // the replica has closed more, but has to scan first
-    COMMAND_CHANGES_UNLED,    // it knows of no leader, so its silence means nothing
+    COMMAND_CHANGES_UNLED,    // it has no leader or is behind it, so its silence means nothing
     COMMAND_CHANGES_REFUSED,  // it has no whole copy of the range
     COMMAND_CHANGES_TOO_OLD,  // the place lies below its frontier gc; from cluster version 8 on
     COMMAND_CHANGES_READY,    // the reply to a probe

@@ -3,12 +3,17 @@
 // begin their notes before it chooses its origin, so that it needs no walk.
 #include "txn/watch/watch.h"
 
+#include "dataplane/base/minmax.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/watch/watch_internal.h"
 
 enum { MESSAGE_SIZE_MAX = 4 * SHARD_KEY_SIZE_MAX, STEP_BACK_US = 1000000, EXPIRY_MARGIN_US = 1000 };
+enum { CLOCK_CHECK_NS = 500000000 };
 #define STALLED_NS UINT64_C(3000000000)
 #define RETRY_NS   UINT64_C(500000000)
+// The limit keeps an idle follower well below the lag of 5 minutes that raises an alert.
+#define LAZY_SHARD_NS        UINT64_C(100000000)
+#define LAZY_INTERVAL_NS_MAX UINT64_C(100000000000)
 
 static bool starts_at_floor(const struct watch *self) {
     return self->strict.keyspace != 0;
@@ -74,6 +79,7 @@ static void open_when_closed(struct watch *self) {
 }
 
 static bool lacks_history(const struct watch *self) {
+    if (!self->was_too_old) { return false; }
     for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
         if (feed->too_old) { return true; }
     }
@@ -138,6 +144,13 @@ static void await_expiries(struct watch *self, uint64_t now_ns) {
     }
 }
 
+// Each tick costs every idle shard an entry.
+static void schedule_tick(struct watch *self, uint64_t now_ns) {
+    const uint64_t lazy_ns = min_u64(self->order.count * LAZY_SHARD_NS, LAZY_INTERVAL_NS_MAX);
+    self->is_slowed = self->config.lazy && lazy_ns > self->config.interval_ns;
+    self->tick_ns = now_ns + (self->is_slowed ? lazy_ns : self->config.interval_ns);
+}
+
 static void on_timer(void *ctx) {
     struct watch *self = ctx;
     const uint64_t now_ns = env_now(self->table->env);
@@ -145,16 +158,16 @@ static void on_timer(void *ctx) {
     find_origin(self, now_ns);
     watch__publish(self);
     await_expiries(self, now_ns);
-    if (now_ns >= self->tick_ns) {
-        self->need = hlc_larger(self->need, self->clock);
-        self->tick_ns = now_ns + self->config.interval_ns;
-    }
-    timer_by(self->table->timers, &self->timer, self->tick_ns);
+    const bool ticks = now_ns >= self->tick_ns;
+    if (ticks) { self->need = hlc_larger(self->need, self->clock); }
     for (struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
         if (self->phase != WATCH_NOTING || hlc_equal(feed->after, HLC_MAX)) {
             watch__feed_tend(feed, now_ns);
         }
     }
+    // A new watch has only now been cut into its shards.
+    if (ticks) { schedule_tick(self, now_ns); }
+    timer_by(self->table->timers, &self->timer, min_u64(self->tick_ns, now_ns + CLOCK_CHECK_NS));
 }
 
 struct hlc_ts watch_origin(const struct watch *self) {
@@ -213,6 +226,11 @@ bool watch_next(struct watch *self, struct command_change *out) {
 
 struct hlc_ts watch_resolved(const struct watch *self) {
     return (struct hlc_ts){self->phase == WATCH_OPEN ? heap_peek(&self->order)->key - 1 : 0};
+}
+
+struct hlc_ts watch_idle_at(const struct watch *self) {
+    return self->is_slowed && !hlc_before(watch_resolved(self), self->need) ? self->clock
+                                                                            : HLC_ZERO;
 }
 
 // All shards of a keyspace have the same gaps, so the feed that limits `resolved` can tell.

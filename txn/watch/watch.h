@@ -52,6 +52,7 @@ struct watch_config {
     // key order.
     bool on_demand;
     bool oldest;  // raises a nonzero `after` as far as a shard requires, but only at the start
+    bool lazy;    // lengthens the interval with the number of shards
 };
 struct watch *watch_open(struct watches *table, const struct watch_config *config);
 void watch_close(struct watch *self);
@@ -67,6 +68,8 @@ bool watch_has_urgent(const struct watch *self);
 bool watch_next(struct watch *self, struct command_change *out);
 // Returns the timestamp up to which all changes have been taken; zero without an origin.
 struct hlc_ts watch_resolved(const struct watch *self);
+// Returns this node's clock if only a lengthened interval holds `resolved` back, or else zero.
+struct hlc_ts watch_idle_at(const struct watch *self);
 // Has all shards close a timestamp, which must be published if the keyspace is strict.
 void watch_demand(struct watch *self, struct hlc_ts timestamp);
 // Returns the interval of the first known restore that ends after the origin, or zeros. It is known

@@ -26,6 +26,13 @@ static bool lacks(const struct watch_feed *feed, struct hlc_ts ts) {
     return command_place_compare(place_of(feed), (struct command_place){.ts = ts}) < 0;
 }
 
+// A watch that is still looking for its origin depends on every feed.
+static void tend_by(struct watch_feed *feed, uint64_t at_ns) {
+    struct watch *watch = feed->watch;
+    timer_by(watch->table->timers, watch->phase == WATCH_OPEN ? &feed->timer : &watch->timer,
+             at_ns);
+}
+
 // --- Memory ---
 
 static void charge(struct watch_feed *feed, struct fair_pool *pool, size_t size) {
@@ -108,7 +115,14 @@ void watch__feed_step(struct watch_feed *feed) {
     heap_put(&watch->order, &feed->order,
              feed->has_head ? feed->head.now.version.v
                             : max_u64(feed->after.v + whole, feed->floor.v));
-    if (!feed->has_head) { timer_by(watch->table->timers, &watch->timer, TIMER_AT_ONCE); }
+    if (feed->has_head) { return; }
+    // Another feed may be waiting for this page's memory, or for its turn at the urgent pool.
+    const struct watch_feed *first = (const struct watch_feed *)heap_peek(&watch->order);
+    if (feed->number == 0 || feed->page != NULL || first->dropped_size != 0) {
+        timer_by(watch->table->timers, &watch->timer, TIMER_AT_ONCE);
+    } else {
+        tend_by(feed, TIMER_AT_ONCE);
+    }
 }
 
 static void set_page(struct watch_feed *feed, struct slice rows) {
@@ -139,7 +153,7 @@ static void on_ready(struct watch_feed *feed, struct node_id from) {
     feed->chosen_ns = env_now(table->env);
     feed->first_number = feed->number + 1;
     feed->ask_ns = feed->standby_ns = 0;  // which also ends the scan
-    timer_by(table->timers, &feed->watch->timer, TIMER_AT_ONCE);
+    tend_by(feed, TIMER_AT_ONCE);
 }
 
 // Only a replica that has closed more than the feed's place knows all restores up to it.
@@ -172,9 +186,13 @@ enum status watches_on_page(struct watches *table, struct node_id from, struct s
     if (feed == NULL || page.number < feed->first_number) { return STATUS_OK; }
     struct watch *watch = feed->watch;
     const uint64_t now_ns = env_now(table->env);
-    timer_by(table->timers, &watch->timer, TIMER_AT_ONCE);
+    tend_by(feed, TIMER_AT_ONCE);
+    // Visiting all feeds for each empty page would take quadratic time.
+    if (page.rows.size > 0 || !hlc_equal(page.next_expiry, feed->next_expiry)) {
+        timer_by(table->timers, &watch->timer, TIMER_AT_ONCE);
+    }
     if (page.state == COMMAND_CHANGES_TOO_OLD) {
-        feed->too_old = true;
+        feed->too_old = watch->was_too_old = true;
         watch->retained = hlc_larger(watch->retained, page.next.ts);
         watch->config.wake(watch->config.ctx);
         return STATUS_OK;
@@ -298,7 +316,7 @@ static void on_renewed(struct router_call *call, const struct router_result *res
     struct watch *watch = feed->watch;
     (void)result;
     feed->renew_ns = env_now(watch->table->env) + PAUSE_NS;
-    timer_by(watch->table->timers, &watch->timer, feed->renew_ns);
+    tend_by(feed, feed->renew_ns);
 }
 
 // An idle shard closes nothing by itself. The call carries this node's clock to the leader, and the
@@ -310,7 +328,7 @@ static void renew(struct watch_feed *feed, uint64_t now_ns) {
                             : lacks(feed, feed->watch->need);
     if (!wanted) { return; }
     if (now_ns < feed->renew_ns) {
-        timer_by(table->timers, &feed->watch->timer, feed->renew_ns);
+        tend_by(feed, feed->renew_ns);
         return;
     }
     feed->renew_ns = UINT64_MAX;
@@ -351,7 +369,12 @@ void watch__feed_tend(struct watch_feed *feed, uint64_t now_ns) {
         }
         ask(feed, shard->id, feed->node, COMMAND_WATCH_FETCH);
     }
-    timer_by(watch->table->timers, &watch->timer, feed->ask_ns);
+    tend_by(feed, feed->ask_ns);
+}
+
+static void on_timer(void *ctx) {
+    struct watch_feed *feed = ctx;
+    watch__feed_tend(feed, env_now(feed->watch->table->env));
 }
 
 // --- Life ---
@@ -365,7 +388,8 @@ struct watch_feed *watch__feed_create(struct watch *watch, struct slice start, s
                                 .start = bytes_copy(start),
                                 .end = bytes_copy(end),
                                 .node = table->self,
-                                .good_ns = env_now(table->env)};
+                                .good_ns = env_now(table->env),
+                                .timer = {.fire = on_timer, .ctx = feed}};
     HASH_ADD(hh, table->feeds, id, sizeof(feed->id), feed);
     set_page(feed, SLICE_EMPTY);
     watch__feed_move(feed, after);
@@ -375,6 +399,7 @@ struct watch_feed *watch__feed_create(struct watch *watch, struct slice start, s
 void watch__feed_destroy(struct watch_feed *feed) {
     struct watches *table = feed->watch->table;
     if (feed->renew_ns == UINT64_MAX) { router_cancel(table->router, &feed->renewal); }
+    timer_stop(table->timers, &feed->timer);
     HASH_DEL(table->feeds, feed);
     heap_remove(&feed->watch->order, &feed->order);
     set_page(feed, SLICE_EMPTY);

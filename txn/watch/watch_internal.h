@@ -44,7 +44,8 @@ struct watch_feed {
     struct hlc_ts next_expiry;  // from the latest page
     struct command_gap gap;     // from the latest page of a replica that was not behind
     struct router_call renewal;
-    uint64_t renew_ns;  // none begins earlier; UINT64_MAX = one is under way
+    uint64_t renew_ns;   // none begins earlier; UINT64_MAX = one is under way
+    struct timer timer;  // for what concerns no other feed; the watch's timer visits them all
     struct table_handle hh;
 };
 
@@ -70,12 +71,14 @@ struct watch {
     // WATCH_SEEKING, instead of both: they check that they retain it.
     enum { WATCH_NOTING, WATCH_CLOSING, WATCH_SEEKING, WATCH_OPEN } phase;
     struct hlc_ts origin;
+    bool was_too_old;        // some feed, which may have moved since
     struct hlc_ts retained;  // the highest start that a replica has required
     struct hlc_ts readable;  // WATCH_CLOSING: the origin, or the start of a restore that spans it
     struct hlc_ts need;      // all shards are to close this
     struct hlc_ts latest;    // the part of `need` that comes from pages and demands
     struct hlc_ts clock;     // this node's, at the last timer
     uint64_t tick_ns;        // when that is raised to the present
+    bool is_slowed;          // `lazy` has postponed that
     uint64_t retry_ns;       // no origin is chosen earlier
     struct timer timer;
     struct buf message;
@@ -102,5 +105,5 @@ void watch__feed_destroy(struct watch_feed *feed);
 void watch__feed_move(struct watch_feed *feed, struct command_place after);
 // Goes to the page's next change.
 void watch__feed_step(struct watch_feed *feed);
-// Asks and renews as far as that is due, and sets the watch's timer.
+// Asks and renews as far as that is due, and sets a timer.
 void watch__feed_tend(struct watch_feed *feed, uint64_t now_ns);

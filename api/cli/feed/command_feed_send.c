@@ -12,6 +12,7 @@
 #include "api/cli/session/change_json.h"
 #include "api/cli/session/range.h"
 #include "api/client/watch_early.h"
+#include "api/client/watch_lazy.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -269,11 +270,12 @@ static enum status follow(struct feed *self, struct err *err) {
         self->cli->session->keyspace,       buf_slice(&self->range.start),
         buf_slice(&self->range.end),        self->position.at,
         args_flag(&self->cli->args, "old"), RESOLVED_MS};
-    struct lc_watch *watch = lc_watch_open_with(self->cli->session->client, &options,
-                                                LC_WATCH_EXPIRATIONS | LC_WATCH_EARLY);
+    struct lc_watch *watch =
+        lc_watch_open_with(self->cli->session->client, &options,
+                           LC_WATCH_EXPIRATIONS | LC_WATCH_EARLY | LC_WATCH_LAZY);
     enum status st = STATUS_OK;
     while ((st = send_changes(self, watch, err)) == STATUS_OK) {
-        retry_expect_progress(&self->cluster, self->progress,
+        retry_expect_progress(&self->cluster, self->progress + lc_watch_idle_at(watch),
                               "the watch is stalled: see `cluster status` and `txn list`");
     }
     lc_watch_close(watch);

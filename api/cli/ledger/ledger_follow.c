@@ -9,6 +9,7 @@
 #include "api/cli/ledger/ledger_internal.h"
 #include "api/client/epoch.h"
 #include "api/client/watch_early.h"
+#include "api/client/watch_lazy.h"
 #include "dataplane/base/minmax.h"
 
 #include <inttypes.h>
@@ -174,6 +175,12 @@ static enum status add_changes(struct follower *self, struct lc_watch *watch, st
     return st;
 }
 
+static bool should_seal(const struct follower *self, struct lc_watch *watch, bool is_due) {
+    const bool is_refreshing = (is_due || self->last != 0) && lc_watch_refresh(watch);
+    return can_seal(self) &&
+           ((is_due && !is_refreshing) || (self->last != 0 && self->resolved >= self->last));
+}
+
 static enum status fill_interval(struct follower *self, struct lc_watch *watch,
                                  uint64_t interval_ms, struct err *err) {
     const struct wait interval = wait_start(interval_ms, 0);
@@ -183,14 +190,15 @@ static enum status fill_interval(struct follower *self, struct lc_watch *watch,
         const uint64_t progress = self->resolved + self->writer.tree->count;
         const enum status st = add_changes(self, watch, err);
         if (st != STATUS_OK) { return st; }
-        retry_expect_progress(&self->stall, self->resolved + self->writer.tree->count, STALLED);
+        retry_expect_progress(&self->stall,
+                              self->resolved + self->writer.tree->count + lc_watch_idle_at(watch),
+                              STALLED);
         if (self->last == 0 || self->resolved + self->writer.tree->count != progress) {
             patience = wait_start(patience_ms, 0);
         } else if (wait_is_over(&patience)) {
             return err_set(err, STATUS_DEADLINE_EXCEEDED, STALLED);
         }
-    } while (!can_seal(self) ||
-             !(wait_is_over(&interval) || (self->last != 0 && self->resolved >= self->last)));
+    } while (!should_seal(self, watch, wait_is_over(&interval)));
     return seal(self, self->writer.source, err);
 }
 
@@ -201,9 +209,10 @@ static enum status follow_changes(struct follower *self, bool resumes, struct er
         .keyspace = self->session->keyspace,
         .after = self->writer.sealed_until,
         .resolved_interval_ms = self->options->once ? RESOLVED_ONCE_MS : RESOLVED_MS};
-    struct lc_watch *watch = lc_watch_open_with(self->session->client, &options,
-                                                LC_WATCH_EXPIRATIONS | LC_WATCH_ALLOW_DELETED |
-                                                    LC_WATCH_WRITERS | LC_WATCH_EARLY);
+    struct lc_watch *watch =
+        lc_watch_open_with(self->session->client, &options,
+                           LC_WATCH_EXPIRATIONS | LC_WATCH_ALLOW_DELETED | LC_WATCH_WRITERS |
+                               LC_WATCH_EARLY | LC_WATCH_LAZY);
     uint64_t present = 0;
     enum status st = history_gone(
         ledger_pin_set(&self->record, &self->writer, options.after, &present, err), err);

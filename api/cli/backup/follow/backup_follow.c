@@ -9,6 +9,8 @@
 #include "api/cli/session/retain.h"
 #include "api/client/home_state.h"
 #include "api/client/lightcone_stream.h"
+#include "api/client/watch_lazy.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
 
@@ -82,13 +84,14 @@ static void add_change(struct segment *self, const struct lc_row *row) {
 
 static enum status add_changes(struct segment *self, struct lc_watch *watch, struct err *err) {
     struct lc_changes changes;
+    const uint64_t idle_at = lc_watch_idle_at(watch);
     const enum status st = lc_watch_next(watch, WAIT_MS, &changes, err);
     if (st != STATUS_OK) { return st; }
     for (uint32_t i = 0; i < changes.count; i++) {
         add_change(self, &changes.items[i].row);
     }
-    if (changes.resolved > self->resolved) {
-        self->resolved = changes.resolved;
+    if (changes.resolved > self->resolved || lc_watch_idle_at(watch) != idle_at) {
+        self->resolved = max_u64(self->resolved, changes.resolved);
         self->follow->advanced_ns = progress_now_ns();
     }
     return STATUS_OK;
@@ -224,6 +227,15 @@ static enum status choose_last(struct backup_follow *follow, struct schedule *sc
         follower_claim(&follow->record, &position, retain_note_present, &schedule->last, err), err);
 }
 
+// The watch does not see messages, so even an idle one must reach the present in every interval.
+static bool is_complete(const struct segment *self, struct lc_watch *watch,
+                        const struct schedule *schedule) {
+    const bool is_due = progress_now_ns() >= schedule->due_ns;
+    const bool is_refreshing = (is_due || schedule->last != UINT64_MAX) && lc_watch_refresh(watch);
+    return self->resolved > self->follow->saved &&
+           (self->resolved >= schedule->last || (is_due && !is_refreshing));
+}
+
 static enum status write_segment(struct backup_follow *follow, struct lc_watch *watch,
                                  struct schedule *schedule, struct err *err) {
     enum status st = backup_home_update_version(follow->session, err);
@@ -236,9 +248,7 @@ static enum status write_segment(struct backup_follow *follow, struct lc_watch *
         schedule->due_ns = begin_ns + follow->interval_ns / 2;
     }
     backup_segment_writer_init(&self.writer, follow->log, follow->saved);
-    while (st == STATUS_OK &&
-           (self.resolved == follow->saved ||
-            (self.resolved < schedule->last && progress_now_ns() < schedule->due_ns))) {
+    while (st == STATUS_OK && !is_complete(&self, watch, schedule)) {
         st = follow->stopping && schedule->last == UINT64_MAX ? choose_last(follow, schedule, err)
                                                               : add_changes(&self, watch, err);
     }
@@ -253,8 +263,9 @@ enum status backup_follow_run(struct backup_follow *self, bool (*goes_on)(void *
     const struct lc_watch_options options = {.keyspace = self->session->keyspace,
                                              .after = self->saved,
                                              .resolved_interval_ms = RESOLVED_INTERVAL_MS};
-    struct lc_watch *watch = lc_watch_open_with(self->session->client, &options,
-                                                LC_WATCH_ALLOW_DELETED | LC_WATCH_HOME_STATE);
+    struct lc_watch *watch =
+        lc_watch_open_with(self->session->client, &options,
+                           LC_WATCH_ALLOW_DELETED | LC_WATCH_HOME_STATE | LC_WATCH_LAZY);
     struct schedule schedule = {.last = UINT64_MAX};
     enum status st = STATUS_OK;
     self->advanced_ns = progress_now_ns();

@@ -117,6 +117,7 @@ message WatchRequest {
   bool oldest = 17;
   bool raw = 21;
   bool writers = 22;
+  bool lazy = 23;
 }
 message Change {
   bytes key = 1;
@@ -143,6 +144,7 @@ message WatchResponse {
   bool expirations = 3;
   bytes cursor = 4;
   bool reset = 5;
+  fixed64 idle_at = 6;
 }
 message LockHolder {
   string owner = 1;

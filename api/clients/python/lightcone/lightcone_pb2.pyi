@@ -3479,7 +3479,7 @@ class WaitingEffect(_message.Message):
     def __init__(self, effect: _Optional[_Union[Effect, _Mapping]] = ..., position: _Optional[str] = ..., id: _Optional[str] = ..., timestamp: _Optional[int] = ..., tries: _Optional[int] = ..., buried: _Optional[int] = ..., reason: _Optional[str] = ..., earlier_periods: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class WatchRequest(_message.Message):
-    __slots__ = ["after", "allow_deleted", "atomic_restores", "cursor", "cursors", "end", "expirations", "home_state", "initial", "keyspace", "keyspace_id", "old_values", "oldest", "raw", "resolved_interval_ms", "start", "types", "writers"]
+    __slots__ = ["after", "allow_deleted", "atomic_restores", "cursor", "cursors", "end", "expirations", "home_state", "initial", "keyspace", "keyspace_id", "lazy", "old_values", "oldest", "raw", "resolved_interval_ms", "start", "types", "writers"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     ALLOW_DELETED_FIELD_NUMBER: _ClassVar[int]
     ATOMIC_RESTORES_FIELD_NUMBER: _ClassVar[int]
@@ -3491,6 +3491,7 @@ class WatchRequest(_message.Message):
     INITIAL_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    LAZY_FIELD_NUMBER: _ClassVar[int]
     OLDEST_FIELD_NUMBER: _ClassVar[int]
     OLD_VALUES_FIELD_NUMBER: _ClassVar[int]
     RAW_FIELD_NUMBER: _ClassVar[int]
@@ -3509,6 +3510,7 @@ class WatchRequest(_message.Message):
     initial: bool
     keyspace: str
     keyspace_id: int
+    lazy: bool
     old_values: bool
     oldest: bool
     raw: bool
@@ -3516,21 +3518,23 @@ class WatchRequest(_message.Message):
     start: bytes
     types: bool
     writers: bool
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ..., atomic_restores: bool = ..., allow_deleted: bool = ..., home_state: bool = ..., cursors: bool = ..., cursor: _Optional[bytes] = ..., initial: bool = ..., oldest: bool = ..., raw: bool = ..., writers: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ..., atomic_restores: bool = ..., allow_deleted: bool = ..., home_state: bool = ..., cursors: bool = ..., cursor: _Optional[bytes] = ..., initial: bool = ..., oldest: bool = ..., raw: bool = ..., writers: bool = ..., lazy: bool = ...) -> None: ...
 
 class WatchResponse(_message.Message):
-    __slots__ = ["changes", "cursor", "expirations", "reset", "resolved"]
+    __slots__ = ["changes", "cursor", "expirations", "idle_at", "reset", "resolved"]
     CHANGES_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     EXPIRATIONS_FIELD_NUMBER: _ClassVar[int]
+    IDLE_AT_FIELD_NUMBER: _ClassVar[int]
     RESET_FIELD_NUMBER: _ClassVar[int]
     RESOLVED_FIELD_NUMBER: _ClassVar[int]
     changes: _containers.RepeatedCompositeFieldContainer[Change]
     cursor: bytes
     expirations: bool
+    idle_at: int
     reset: bool
     resolved: int
-    def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., resolved: _Optional[int] = ..., expirations: bool = ..., cursor: _Optional[bytes] = ..., reset: bool = ...) -> None: ...
+    def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., resolved: _Optional[int] = ..., expirations: bool = ..., cursor: _Optional[bytes] = ..., reset: bool = ..., idle_at: _Optional[int] = ...) -> None: ...
 
 class WhoAmIRequest(_message.Message):
     __slots__ = []

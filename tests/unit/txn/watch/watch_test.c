@@ -177,6 +177,46 @@ static void test_a_replica_without_a_leader_is_left_for_another(void **state) {
     assert_true(watch_is_stalled(watch));
 }
 
+static bool withhold_entries_from_node_3(struct world *self, const struct world_letter *letter) {
+    (void)self;
+    return letter->to.v == 3 && letter->type == PEER_RAFT;
+}
+
+// An idle watch has no timestamp to wait for, which would reveal that the replica is stuck.
+static void test_a_replica_that_falls_behind_is_left_for_another(void **state) {
+    (void)state;
+    open_at(3, 0);
+    assert_string_equal(within(100000), "");
+    world->lose = withhold_entries_from_node_3;
+    (void)put(KEY("c"), "1");
+    assert_string_equal(within(5000), "1");
+}
+
+static void test_a_change_after_a_long_idle_period_passes_a_lost_leader(void **state) {
+    (void)state;
+    open_at(4, 0);
+    assert_string_equal(within(100000), "");
+    world->cut = 2;
+    (void)put(KEY("c"), "1");
+    assert_string_equal(within(6000), "1");
+}
+
+static void test_a_lazy_watch_is_idle_only_while_it_waits_for_no_shard(void **state) {
+    (void)state;
+    const struct world_part part = {1000, 1, world_node(world, 1)->hlc.last, KEY("c"),
+                                    .value = SLICE_LITERAL("1")};
+    struct world_call call;
+    watch = watch_open(&world_node(world, 4)->watches,
+                       &(struct watch_config){KEY("b"), KEY("y"), .wake = wake, .lazy = true});
+    resolved = HLC_ZERO;
+    assert_string_equal(within(1190), "");
+    assert_true(hlc_before(HLC_ZERO, watch_idle_at(watch)));
+    world_prepare(world_node(world, 1), &call, &part, 1000);
+    assert_string_equal(within(590), "");
+    assert_int_equal(watch_idle_at(watch).v, 0);
+    world_call_deinit(&call);
+}
+
 static void test_notes_end_with_the_state_that_they_are_of(void **state) {
     (void)state;
     open_at(3, 0);
@@ -475,6 +515,12 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_replica_without_a_leader_is_left_for_another, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_a_replica_that_falls_behind_is_left_for_another, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_change_after_a_long_idle_period_passes_a_lost_leader,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_lazy_watch_is_idle_only_while_it_waits_for_no_shard,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_notes_end_with_the_state_that_they_are_of, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_the_oldest_start_suits_all_shards, setup, teardown),
