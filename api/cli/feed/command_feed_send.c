@@ -21,8 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { LINGER_MS = 50, RESOLVED_MS = 1000, SAVE_MS = 2000, TICK_MS = 50 };
-enum { LEASE_MS = 3 * SAVE_MS, CLAIM_PAUSE_MS = 500 };
+enum { LINGER_MS = 50, RESOLVED_MS = 1000, TICK_MS = 50 };
 
 struct feed {
     struct cli *cli;
@@ -56,41 +55,22 @@ static bool retries(struct feed *self, enum status st, const struct err *err) {
 }
 
 static void note_saved(struct feed *self) {
-    self->next_save = wait_start(SAVE_MS, 0);
+    self->next_save = wait_start(FEED_SAVE_MS, 0);
     self->lease.saved_ns = progress_now_ns();
     if (self->position.phase != FEED_STREAMING) { return; }
     self->saved = self->position.at;
     runner_report_position(self->saved);
 }
 
-// Only time tells a sender that was killed from one that is running.
-static enum status claim_when_free(struct feed *self, struct err *err) {
-    const struct wait patience = wait_start(LEASE_MS + SAVE_MS, 0);
-    enum status st = STATUS_OK;
-    while ((st = feed__claim(&self->record, &self->position, err)) == STATUS_ALREADY_EXISTS &&
-           !interrupt_came()) {
-        if (wait_is_over(&patience)) {
-            return err_set(err, st,
-                           "another sender is running feed %.40s: stop it, or use a new name",
-                           self->name);
-        }
-        wait_pause(CLAIM_PAUSE_MS);
-    }
-    return st;
-}
-
 static bool claim(struct feed *self) {
     struct err err = {0};
     enum status st = STATUS_OK;
-    uint8_t random[LC_TXN_ID_SIZE];
-    lc_txn_id_make(random);
     feed__record_init(&self->record, self->cli->session, self->name, buf_slice(&self->range.start),
                       buf_slice(&self->range.end));
-    self->record.follower.process = hash64(slice_make(random, sizeof(random)), 0) | 1;
-    self->record.lease_ms = self->lease.lease_ms = LEASE_MS;
+    self->record.lease_ms = FEED_LEASE_MS;
     self->lease.record = &self->record;
     do {
-        st = claim_when_free(self, &err);
+        st = feed__claim(&self->record, &self->position, &err);
     } while (retries(self, st, &err));
     if (st != STATUS_OK) { return false; }
     char time[TEXT_SIZE];
@@ -304,7 +284,7 @@ static void send_all(struct feed *self) {
     struct err err = {0};
     if (!check_receiver(self)) { return; }
     // A former sender starts records until its next save, and none may follow ours.
-    if (self->fence != NULL && sends_records(self) && !idle(self, 2 * SAVE_MS)) { return; }
+    if (self->fence != NULL && sends_records(self) && !idle(self, 2 * FEED_SAVE_MS)) { return; }
     if (self->position.phase == FEED_SCANNING && !scan(self)) { return; }
     if (!announce(self)) { return; }
     while (retries(self, follow(self, &err), &err)) {}

@@ -2,6 +2,7 @@
 // Kafka gets one record per event. Other sinks get one request at a time, with many events.
 #include "api/cli/base/key.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
 #include "api/cli/feed/feed_internal.h"
 #include "api/cli/session/change_json.h"
@@ -51,14 +52,17 @@ static enum status explain(const struct parcel *parcel, const struct feed_event 
     struct buf key;
     buf_init(&key, TEXT_BUF_MAX);
     key_escape(&key, slice_make(event->delivery.key.data, min_u64(event->key_size, KEY_SHOWN)));
-    key.size = min_u64(key.size, KEY_SHOWN);  // escapes may have lengthened it
+    // Escapes may have lengthened it. A job's problem is stored outside the keyspace's regions, and
+    // is shown to users without a grant.
+    key.size = runner_is_present() ? 0 : min_u64(key.size, KEY_SHOWN);
     while (!utf8_is_valid(buf_slice(&key))) {
         key.size--;
     }
     (void)err_set(err, STATUS_UNAVAILABLE,
-                  "%s the event of key %s (%zu bytes): %.45s; %s, or drop it with --skip %s",
-                  is_refused(parcel) ? "the receiver refuses" : "cannot deliver", text_string(&key),
-                  event->line_size, parcel->reason,
+                  "%s the event%s%s (%zu bytes): %.45s; %s, or drop it with --skip %s",
+                  is_refused(parcel) ? "the receiver refuses" : "cannot deliver",
+                  key.size > 0 ? " of key " : "", text_string(&key), event->line_size,
+                  parcel->reason,
                   result == BREAKER_INVALID ? "raise message.max.bytes and the topic's limit"
                                             : "fix the receiver",
                   event->id);

@@ -30,6 +30,8 @@ struct feed_position {
 // A long key is cut, which only makes the scan resume earlier.
 void feed__set_cursor(struct feed_position *self, struct slice key);
 
+enum { FEED_SAVE_MS = 2000, FEED_LEASE_MS = 3 * FEED_SAVE_MS };
+
 struct feed_record {
     struct follower_record follower;
     const char *name;
@@ -43,14 +45,14 @@ void feed__record_init(struct feed_record *self, const struct session *session, 
 
 // Stores *position, or replaces it with the stored one if there is any. SNAPSHOT_TOO_OLD: that is
 // lost. FAILED_PRECONDITION: it has another range, or a later sender has taken over.
-// ALREADY_EXISTS: another sender has the lease.
+// ALREADY_EXISTS: another sender has the lease, and has renewed it while this call waited.
 NODISCARD enum status feed__claim(struct feed_record *self, struct feed_position *position,
                                   struct err *err);
 // Renews the record, and moves it forward to the position. Fails as feed__claim does.
 NODISCARD enum status feed__advance(struct feed_record *self, const struct feed_position *position,
                                     struct err *err);
 // Renews only the lease. Another thread may be saving.
-void feed__renew(struct feed_record *self, uint32_t lease_ms);
+void feed__renew(struct feed_record *self);
 NODISCARD enum status feed__store_reset(const struct session *session, const char *name,
                                         struct err *err);
 
@@ -59,7 +61,6 @@ NODISCARD enum status feed__store_reset(const struct session *session, const cha
 // Renews a sender's lease while its own thread waits for the receiver, and so cannot save.
 struct feed_lease {
     struct feed_record *record;
-    uint32_t lease_ms;
     _Atomic uint64_t saved_ns;  // when the sender last saved
     // Private.
     atomic_bool is_stopping;

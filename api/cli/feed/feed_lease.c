@@ -10,10 +10,10 @@ enum { TICK_MS = 100, NS_PER_MS = 1000000 };
 static void *renew_when_due(void *lease) {
     struct feed_lease *self = lease;
     while (!self->is_stopping) {
-        const uint64_t due_ns = self->saved_ns + (uint64_t)self->lease_ms / 2 * NS_PER_MS;
+        const uint64_t due_ns = self->saved_ns + (uint64_t)FEED_LEASE_MS / 2 * NS_PER_MS;
         if (progress_now_ns() > due_ns) {
             self->saved_ns = progress_now_ns();
-            feed__renew(self->record, self->lease_ms);
+            feed__renew(self->record);
         }
         wait_pause(TICK_MS);
     }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A feed's state is one byte for its phase. During a scan, the start of the next key follows.
+#include "api/cli/base/interrupt.h"
 #include "api/cli/base/text.h"
 #include "api/cli/feed/feed_internal.h"
 #include "api/cli/session/admin_json.h"
@@ -12,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NAME_SHOWN = 36 };
+enum { NAME_SHOWN = 36, CLAIM_PAUSE_MS = 500 };
 
 struct stored {
     uint64_t id;
@@ -29,6 +30,9 @@ uint64_t feed_pin_id(const char *name) {
 void feed__record_init(struct feed_record *self, const struct session *session, const char *name,
                        struct slice start, struct slice end) {
     *self = (struct feed_record){{session, feed_pin_id(name), start, .end = end}, .name = name};
+    uint8_t random[LC_TXN_ID_SIZE];
+    lc_txn_id_make(random);
+    self->follower.process = hash64(slice_make(random, sizeof(random)), 0) | 1;
 }
 
 void feed__set_cursor(struct feed_position *self, struct slice key) {
@@ -190,7 +194,8 @@ static enum status check_name(const char *name, struct err *err) {
                               "a feed's name must be printable ASCII without spaces");
 }
 
-enum status feed__claim(struct feed_record *self, struct feed_position *position, struct err *err) {
+static enum status try_claim(struct feed_record *self, struct feed_position *position,
+                             struct err *err) {
     struct stored stored;
     enum status st = check_name(self->name, err);
     if (st == STATUS_OK) { st = load(self, &stored, err); }
@@ -207,6 +212,21 @@ enum status feed__claim(struct feed_record *self, struct feed_position *position
     st = check_history(self, &stored, is_new, err);
     if (st == STATUS_OK) { st = claim(self, &stored, false, err); }
     if (st == STATUS_OK) { *position = stored.position; }
+    return st;
+}
+
+// Only time tells a sender that was killed from one that is running.
+enum status feed__claim(struct feed_record *self, struct feed_position *position, struct err *err) {
+    const struct wait patience = wait_start(FEED_LEASE_MS + FEED_SAVE_MS, 0);
+    enum status st = STATUS_OK;
+    while ((st = try_claim(self, position, err)) == STATUS_ALREADY_EXISTS && !interrupt_came()) {
+        if (wait_is_over(&patience)) {
+            return err_set(err, st,
+                           "another sender is running feed %.40s: stop it, or use a new name",
+                           self->name);
+        }
+        wait_pause(CLAIM_PAUSE_MS);
+    }
     return st;
 }
 
@@ -242,10 +262,10 @@ enum status feed__advance(struct feed_record *self, const struct feed_position *
     return STATUS_OK;
 }
 
-void feed__renew(struct feed_record *self, uint32_t lease_ms) {
+void feed__renew(struct feed_record *self) {
     ARENA_SCOPE;
     const struct follower_position same = {
-        .owner = owner_of(self), .lease_ms = lease_ms, .resumes = true};
+        .owner = owner_of(self), .lease_ms = FEED_LEASE_MS, .resumes = true};
     if (!self->follower.is_claimed) { return; }
     (void)!follower_save(&self->follower, &same, NULL, NULL, &(struct err){0});
 }
@@ -287,6 +307,7 @@ enum status feed__store_reset(const struct session *session, const char *name, s
     if (st == STATUS_OK && found.stored.position.phase != FEED_MISSING) {
         feed__record_init(&record, session, name, buf_slice(&found.range.start),
                           buf_slice(&found.range.end));
+        record.follower.process = 0;  // the older files may have a lease
         const struct follower_position position =
             describe(&record, &(struct feed_position){.phase = FEED_RESET}, found.stored.fence,
                      (struct follower_position){0});
