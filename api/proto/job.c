@@ -246,3 +246,9 @@ const char *proto_job_runner_advice(const char *regions, char out[ERR_MESSAGE_SI
                    regions);
     return out;
 }
+
+bool proto_job_may_run_in(const Lightcone__V1__Job *job, const char *region) {
+    if (job->regions[0] == '\0' || strcmp(region, "any") == 0) { return true; }
+    return region[0] == '\0' ? !job->needs_region
+                             : proto_job_has_region(job->regions, slice_from_string(region));
+}

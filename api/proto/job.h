@@ -56,6 +56,8 @@ NODISCARD enum status proto_job_check_replacement(const Lightcone__V1__JobSpec *
 // Returns the first region of a list that is not empty, and moves past it.
 struct slice proto_job_next_region(const char **regions);
 bool proto_job_has_region(const char *regions, struct slice region);
+// A runner that does not know its region is taken to be in one of the cluster's.
+bool proto_job_may_run_in(const Lightcone__V1__Job *job, const char *region);
 // Returns what to do about a job that has no runner.
 const char *proto_job_runner_advice(const char *regions, char out[ERR_MESSAGE_SIZE]);
 

@@ -12,6 +12,9 @@
 #define RUNNER_LOCK_VARIABLE "LIGHTCONE_JOB_LOCK_FD"
 // It also passes the ID of the job's keyspace, because the name may pass to another at any time.
 #define RUNNER_KEYSPACE_VARIABLE "LIGHTCONE_JOB_KEYSPACE"
+// With the job's ID and the runner's region, a backup checks that it may read a new keyspace.
+#define RUNNER_JOB_VARIABLE    "LIGHTCONE_JOB_ID"
+#define RUNNER_REGION_VARIABLE "LIGHTCONE_JOB_REGION"
 
 // Monitors the calling thread, and ends the process once the lock is lost or the runner is dead.
 void runner_attach(void);

@@ -73,16 +73,9 @@ static void reap(struct runner *self, struct slot *slot) {
     self->held_count--;
 }
 
-// A runner that does not know its region is taken to be in one of the cluster's.
-static bool may_hold_data(const struct runner *self, const Lightcone__V1__Job *job) {
-    if (job->regions[0] == '\0' || strcmp(self->region, "any") == 0) { return true; }
-    return self->region[0] == '\0'
-               ? !job->needs_region
-               : proto_job_has_region(job->regions, slice_from_string(self->region));
-}
-
 static bool may_run(const struct runner *self, const Lightcone__V1__Job *job) {
-    return job != NULL && !job->paused && !job->lacks_keyspace && may_hold_data(self, job);
+    return job != NULL && !job->paused && !job->lacks_keyspace &&
+           proto_job_may_run_in(job, self->region);
 }
 
 // Nodes of release 0.5 do not report the keyspace's ID.
@@ -116,7 +109,7 @@ static void tend(struct runner *self, struct slot *slot, const Lightcone__V1__Jo
     if (slot->is_running && worker->done) {
         reap(self, slot);
     } else if (slot->is_running && is_known) {
-        if (job != NULL && !may_hold_data(self, job)) { worker->is_evicted = true; }
+        if (job != NULL && !proto_job_may_run_in(job, self->region)) { worker->is_evicted = true; }
         if (!is_wanted || has_changed(job, worker->job)) { worker->stopping = true; }
     } else if (!slot->is_running && worker->claim.lock != NULL) {
         if (is_wanted) {
@@ -211,14 +204,8 @@ static void mark_feeds(const struct runner *self, const struct err *cause) {
     }
 }
 
-static const char *region_of(const struct args *args) {
-    const char *region =
-        args_has(args, "region") ? args_text(args, "region") : getenv("LIGHTCONE_REGION");
-    return region != NULL ? region : "";
-}
-
 static enum cli_exit run(struct cli *cli) {
-    struct runner self = {.cli = cli, .region = region_of(&cli->args)};
+    struct runner self = {.cli = cli, .region = job_runner_region(&cli->args)};
     struct err err = {0};
     if (strpbrk(self.region, ", ") != NULL || strcmp(self.region, PROTO_JOB_NO_REGION) == 0) {
         return cli_usage(cli, "--region: expected the name of one region, not \"%.80s\"",

@@ -116,3 +116,5 @@ struct job_worker {
     struct err err;  // why the command has ended, unless it was stopped
 };
 void *job_worker_run(void *worker);
+// Returns the region that the options of `job run` give; empty = unknown.
+const char *job_runner_region(const struct args *args);

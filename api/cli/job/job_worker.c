@@ -139,6 +139,8 @@ static enum status start(struct child *self, struct err *err) {
             (const char *const[]){
                 arena_format("LIGHTCONE_FENCE=%" PRIu64, lc_lock_token(worker->claim.lock)),
                 arena_format(RUNNER_KEYSPACE_VARIABLE "=%" PRIu32, worker->job->keyspace_id),
+                arena_format(RUNNER_JOB_VARIABLE "=%" PRIu64, worker->job->id),
+                arena_format(RUNNER_REGION_VARIABLE "=%s", job_runner_region(args)),
                 arena_format(RUNNER_PIPE_VARIABLE "=%d", self->reports.fds[1]),
                 arena_format(RUNNER_LOCK_VARIABLE "=%d", lost), NULL},
         .timeout_ms = worker->cli->timeout_ms,
@@ -233,4 +235,10 @@ void *job_worker_run(void *ctx) {
     }
     worker->done = true;
     return NULL;
+}
+
+const char *job_runner_region(const struct args *args) {
+    const char *region =
+        args_has(args, "region") ? args_text(args, "region") : getenv("LIGHTCONE_REGION");
+    return region != NULL ? region : "";
 }

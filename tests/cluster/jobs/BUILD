@@ -7,6 +7,7 @@ cluster_suite(
         "job_commands_test": [
             "CommandsTest.test_a_feed_keeps_its_position_through_the_upgrade",
             "CommandsTest.test_a_feed_that_cannot_start_is_not_created",
+            "CommandsTest.test_a_job_does_not_take_the_feed_of_a_running_command",
             "CommandsTest.test_a_job_moves_on_a_swap_but_not_after_a_deletion",
             "CommandsTest.test_a_ledger_without_its_pin_never_forks",
             "CommandsTest.test_commands_keep_their_keyspace_while_the_runner_is_behind",

@@ -9,6 +9,7 @@ import time
 
 import grpc
 from cluster import LIGHTCONE, Cluster, wait
+from kafka_mock import Kafka
 from runner_case import JobCase, children, is_alive
 from scrape import series
 from stubs import pb, restore_id
@@ -470,6 +471,36 @@ class CommandsTest(JobCase):
         self.assertEqual({name: it.get("regions") for name, it in self.jobs().items()}, {"all": "region1", "one": "region1", "mail": None})
         self.cli("keyspace erase shop")
         self.assertEqual({it.get("regions") for it in self.jobs().values()}, {None})
+
+    def test_a_backup_reads_no_restricted_keyspace_that_its_runner_has_yet_to_see(self):
+        self.cli(f"job create backup all --all --to {self.folder}/all --interval 1s")
+        runner = self.runner("--region", "elsewhere")
+        self.catch_up("all")
+        runner.send_signal(signal.SIGSTOP)
+        self.cli("keyspace create local --regions region1")
+        wait(lambda: any(b'"local"' in it.read_bytes() for it in self.folder.glob("all/catalog.*/names-*")), 60, "the next poll")
+        time.sleep(2)
+        self.assertEqual(list(self.folder.glob("all/local-*")), [])
+
+    def test_a_job_does_not_take_the_feed_of_a_running_command(self):
+        words = f"feed send shop feed --after now --file {self.folder}/by-hand".split()
+        sender = self.enterContext(subprocess.Popen([LIGHTCONE, "--address", self.node.rpc, *words], stderr=subprocess.PIPE, text=True))
+        self.addCleanup(sender.kill)
+        self.assertIn("Ctrl-C", sender.stderr.readline())
+        self.assertIn("another sender is running", self.cli(f"job create feed feed --keyspace shop --to {self.folder}/feed", 1))
+        self.assertEqual((self.jobs(), len(self.json("pin list shop")["pins"])), ({}, 1))
+        sender.kill()
+        self.create_feed()
+
+    def test_a_jobs_problem_shows_no_key(self):
+        self.cli("kv put shop user/erika " + "x" * 2000)
+        (self.folder / "settings").write_text("message.max.bytes=1000")
+        kafka = Kafka()
+        self.addCleanup(kafka.close)
+        self.cli(f"job create feed feed --keyspace shop --to kafka://{kafka.target} --kafka-config settings --scan")
+        self.runner()
+        wait(lambda: "--skip" in (self.jobs()["feed"].get("problem") or ""), 60, "the refusal")
+        self.assertNotIn("erika", self.jobs()["feed"]["problem"])
 
     def test_the_lag_shows_without_any_runner(self):
         self.cli(f"job create outbox mail --keyspace shop --topic mail --to {self.folder}/mail")

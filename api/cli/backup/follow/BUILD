@@ -16,6 +16,7 @@ lightcone_cc_library(
         "//api/cli/base",
         "//api/cli/session",
         "//api/client",
+        "//api/proto:job",
         "//dataplane/base",
         "//dataplane/hlc",
         "//dataplane/shard",

@@ -11,11 +11,14 @@
 #include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
+#include "api/cli/session/call.h"
+#include "api/proto/job.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 
 #include <inttypes.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -49,6 +52,7 @@ struct followers {
     bool is_standby;            // another process has that
     struct retry retry;
     json_t *deletions;  // by deletion_key: when to try to complete the log; INT64_MAX = never
+    json_t *permitted;  // the last list of keyspaces whose data may be in the runner's region
     uint64_t patience_ns;
     bool started;        // the first followers have been started
     uint64_t vacant_ns;  // since when no keyspace has the name; 0 = one has
@@ -260,6 +264,28 @@ static void complete_logs(struct followers *self, const json_t *keyspaces) {
     self->deletions = deletions;
 }
 
+// The runner would notice a restricted keyspace only after its backup had begun.
+static enum status check_region(struct followers *self, json_t *keyspaces, struct err *err) {
+    ARENA_SCOPE;
+    const char *id = getenv(RUNNER_JOB_VARIABLE);
+    const char *region = getenv(RUNNER_REGION_VARIABLE);
+    if (id == NULL || region == NULL || json_equal(keyspaces, self->permitted)) {
+        return STATUS_OK;
+    }
+    const Lightcone__V1__JobListResponse *list =
+        CALL(&self->shared.session, JobList, NULL, err, .freshness = CALL_PREFERS_FRESH);
+    if (list == NULL) { return err->status; }
+    for (size_t i = 0; i < list->n_jobs; i++) {
+        if (list->jobs[i]->id == strtoull(id, NULL, 10) &&
+            proto_job_may_run_in(list->jobs[i], region)) {
+            json_decref(self->permitted);
+            self->permitted = json_incref(keyspaces);
+            return STATUS_OK;
+        }
+    }
+    return err_set(err, STATUS_UNAVAILABLE, "the job may no longer run in this runner's region");
+}
+
 static enum status poll_catalog(struct followers *self, struct err *err) {
     json_t *keyspaces = NULL;
     enum status st = backup_recorder_list(&self->shared.recorder, &keyspaces, err);
@@ -267,7 +293,10 @@ static enum status poll_catalog(struct followers *self, struct err *err) {
         st = backup_recorder_save_access(&self->shared.recorder, err);
     }
     bool vacant = self->name != NULL;
-    if (st == STATUS_OK) { note_names(self, keyspaces); }
+    if (st == STATUS_OK) {
+        note_names(self, keyspaces);
+        st = check_region(self, keyspaces, err);
+    }
     for (size_t i = 0; i < json_array_size(keyspaces) && st == STATUS_OK; i++) {
         const json_t *it = json_array_get(keyspaces, i);
         const uint32_t id = (uint32_t)backup_json_number(it, "id");
@@ -468,5 +497,6 @@ enum cli_exit backup_followers_run(struct cli *cli, struct lc_client *client,
     backup_recorder_deinit(&self.shared.recorder);
     json_decref(self.shared.owners);
     json_decref(self.deletions);
+    json_decref(self.permitted);
     return exit;
 }
