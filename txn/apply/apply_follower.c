@@ -239,7 +239,7 @@ enum status apply__check_complete(struct command_held *held, const struct comman
     const struct command_followers_item *item = command_followers_find(&held->followers, order->id);
     held->checks.completed = hlc_larger(held->checks.completed, order->at);
     held->checks.missed = hlc_larger(held->checks.missed, order->until_min);
-    return item == NULL || command_follower_is_undone(&item->follower, &held->checks)
+    return item != NULL && command_follower_is_undone(&item->follower, &held->checks)
                ? STATUS_SNAPSHOT_TOO_OLD
                : STATUS_OK;
 }

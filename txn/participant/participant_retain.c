@@ -22,8 +22,7 @@ static const char *explain_loss(const struct command_held *held,
     if (item != NULL && command_follower_is_undone(&item->follower, &held->checks)) {
         return "a shard was reset to older files, or has lost commits in an unsafe recovery";
     }
-    return item == NULL &&
-                   (order->action == COMMAND_RETAIN_SAVE || order->action == COMMAND_RETAIN_CHECKED)
+    return item == NULL && order->action == COMMAND_RETAIN_SAVE
                ? "its pin expired or was released"
                : "the keyspace has no snapshot at that time, or was reset to older files";
 }

@@ -177,7 +177,8 @@ class PartialResetTest(unittest.TestCase):
         self.assertEqual([json.loads(it)["key"] for it in self.run_cli("kv", "export", "again").stdout.splitlines()], ["z-kept", "z-new"])
 
     def test_a_ledger_seals_what_it_has_of_a_shard_that_is_lost(self):
-        follower = self.start("ledger", "follow", "shop", "--to", self.folder / "ledger", "--signing-key", self.folder / "key.key", "--interval", "8s")
+        follower = self.start("ledger", "follow", "shop", "--to", self.folder / "ledger", "--signing-key", self.folder / "key.key",
+                              "--interval", "8s")
         before = int(json.loads(follower.stdout.readline())["records"])
         self.run_cli("kv", "put", "shop", "z-last", "v")
         time.sleep(4)  # for the change to arrive
