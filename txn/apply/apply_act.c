@@ -97,19 +97,32 @@ static void bury(struct acting *self, const struct command_act *act) {
 }
 
 // The new position hides when the message was committed, which a restore has to know.
-static void send_back(struct acting *self, struct command_effect effect) {
+static struct slice add_period(struct acting *self, struct hlc_ts since, struct slice *head) {
     struct command_outbox_row row;
     if (command_outbox_record_decode(self->record, true, &row) != STATUS_OK) {
         FATAL("cannot decode a dead letter");
     }
     struct codec_writer w = codec_rewrite(&self->head);
     codec_put_raw(&w, slice_make(row.txn.v, sizeof(row.txn.v)));
-    if (self->apply->entry_version >= CLUSTER_VERSION_REQUEUES) {
-        command_outbox_periods_encode(&w, &row, effect.position.commit);
-    }
+    command_outbox_periods_encode(&w, &row, since);
     if (w.status != STATUS_OK) { FATAL("out of memory for an outbox message"); }
+    *head = buf_slice(&self->head);
+    return row.encoded_emit;
+}
+
+// Older releases copy all that follows the reason, even the retry state of an imported dead letter.
+static void send_back(struct acting *self, struct command_effect effect) {
+    struct codec_reader r;
+    codec_reader_init(&r, self->record);
+    (void)codec_get_u64(&r);
+    (void)codec_get_slice(&r, COMMAND_REASON_SIZE_MAX);
+    if (r.status != STATUS_OK) { FATAL("cannot decode a dead letter"); }
+    struct slice head = SLICE_EMPTY;
+    const struct slice tail = self->apply->entry_version >= CLUSTER_VERSION_REQUEUES
+                                  ? add_period(self, effect.position.commit, &head)
+                                  : codec_get_raw(&r, codec_remaining(&r));
     if (!MUTANT(BACK_IN_PLACE)) { effect.position = self->position; }
-    apply__set_effect(self->apply, self->shard, &effect, buf_slice(&self->head), row.encoded_emit);
+    apply__set_effect(self->apply, self->shard, &effect, head, tail);
 }
 
 static enum status act_on(struct acting *self, const struct command_act *act) {

@@ -4,6 +4,7 @@
 #include "dataplane/base/minmax.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/command/command_act.h"
+#include "txn/command/command_records.h"
 #include "txn/outbox/outbox.h"
 
 #include <setjmp.h>
@@ -283,6 +284,37 @@ static void test_requeued_message_keeps_its_commit_and_latest_periods(void **sta
     assert_string_equal(waiting(), "1bad ");
 }
 
+// Regression: replicas of release 0.5 kept the retry state, and newer ones dropped it.
+static void test_requeue_copies_an_imported_dead_letter_in_older_versions(void **state) {
+    (void)state;
+    const struct hlc_ts at = fixture_run(&f, 1, OPS(EMIT("a", "1bad", 0))).timestamp;
+    const struct command_outbox_row row = first_waiting();
+    const struct command_fact fact = {SLICE_LITERAL("a"), .topic = 1 | COMMAND_TOPIC_DEAD,
+                                      .position = row.position};
+    uint8_t key[COMMAND_RECORD_KEY_SIZE_MAX];
+    struct buf value;
+    struct buf records;
+    buf_init(&value, 1 << 10);
+    buf_init(&records, 1 << 10);
+    struct codec_writer w = codec_rewrite(&value);
+    codec_put_u64(&w, at.v);
+    codec_put_slice(&w, SLICE_LITERAL("why"));
+    command_outbox_retry_encode(&w, row.txn, &(struct command_retry){.refusals = 3});
+    codec_put_raw(&w, row.tail);
+    w = codec_rewrite(&records);
+    command_record_encode(
+        &w, &(struct command_record){command_fact_key(&fact, key), buf_slice(&value), at});
+    assert_int_equal(act(COMMAND_SKIP, at), STATUS_OK);
+    w = writer();
+    command_import_encode(&w, &(struct command_import){at, buf_slice(&records)});
+    (void)fixture_apply(&f, 1, buf_slice(&message));
+    buf_deinit(&value);
+    buf_deinit(&records);
+    assert_int_equal(act(COMMAND_BACK, at), STATUS_OK);
+    assert_int_equal(first_waiting().retry.refusals,
+                     fixture_version < CLUSTER_VERSION_REQUEUES ? 3 : 0);
+}
+
 static void test_burial_and_the_way_back_respect_what_is_prepared(void **state) {
     (void)state;
     const struct hlc_ts at = fixture_run(&f, 1, OPS(EMIT("a", "1bad", 0))).timestamp;
@@ -311,6 +343,8 @@ static void test_retry_state_never_revives_a_message(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            test_requeue_copies_an_imported_dead_letter_in_older_versions, setup, teardown),
         cmocka_unit_test_setup_teardown(test_retry_state_never_revives_a_message, setup, teardown),
         cmocka_unit_test_setup_teardown(test_effect_is_there_once_if_its_transaction_commits, setup,
                                         teardown),
