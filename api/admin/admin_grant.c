@@ -46,7 +46,7 @@ void admin__grant_list(struct admin_call *call) {
     Lightcone__V1__GrantListResponse response = LIGHTCONE__V1__GRANT_LIST_RESPONSE__INIT;
     response.grants = admin__grants(call, request->user, &response.n_grants);
     response.auth_version = catalog_auth_version(node_core_catalog(admin__core(call)));
-    response.last_id = catalog_last_grant_id(node_core_catalog(admin__core(call)));
+    response.none_removed = catalog_no_grant_removed(node_core_catalog(admin__core(call)));
     admin__reply(call, &response.base);
 }
 

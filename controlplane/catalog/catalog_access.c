@@ -11,6 +11,9 @@
 
 // Precedes the revocations, in the place of the version, which is never 0.
 enum { REVOCATIONS_MARKER = 0 };
+// Precedes the number of lapsed grants, in the place of the number of grants.
+enum { LAPSED_MARKER = 1 << 20 };
+_Static_assert((int)LAPSED_MARKER > (int)CATALOG_GRANTS_MAX, "the marker is not a valid count");
 
 // --- Lookups ---
 
@@ -23,8 +26,9 @@ bool catalog_auth_only_logs(const struct catalog *self) {
     return catalog_setting(self, CATALOG_KEY_AUTH) == 0;
 }
 
-uint64_t catalog_last_grant_id(const struct catalog *self) {
-    return self->access.last_grant;
+// Any id that is unaccounted for may have been removed, including those that a rebuild has skipped.
+bool catalog_no_grant_removed(const struct catalog *self) {
+    return self->access.last_grant == self->access.grant_count + self->access.lapsed;
 }
 
 uint32_t catalog_grant_count(const struct catalog *self) {
@@ -157,6 +161,10 @@ void catalog__access_encode(struct codec_writer *w, const struct catalog__access
     codec_put_varint(w, self->last_grant);
     codec_put_varint(w, self->last_token);
     codec_put_varint(w, self->forgotten);
+    if (self->lapsed > 0) {
+        codec_put_varint(w, LAPSED_MARKER);
+        codec_put_varint(w, self->lapsed);
+    }
     codec_put_varint(w, self->grant_count);
     for (uint32_t i = 0; i < self->grant_count; i++) {
         catalog__grant_encode(w, &self->grants[i]);
@@ -172,7 +180,15 @@ void catalog__access_encode(struct codec_writer *w, const struct catalog__access
 }
 
 static void get_grants(struct codec_reader *r, struct catalog__access *out) {
-    const uint32_t count = get_up_to(r, CATALOG_GRANTS_MAX);
+    uint32_t count = get_up_to(r, LAPSED_MARKER);
+    if (count == LAPSED_MARKER) {
+        out->lapsed = codec_get_varint(r);
+        if (out->lapsed == 0 || out->lapsed > out->last_grant) { codec_fail(r); }
+        count = get_up_to(r, CATALOG_GRANTS_MAX);
+    } else if (count > CATALOG_GRANTS_MAX) {
+        codec_fail(r);
+        count = 0;
+    }
     out->grants = mem_alloc_array(count + 1, sizeof(*out->grants));
     for (uint64_t before = 0; out->grant_count < count && r->status == STATUS_OK;) {
         struct catalog_grant *grant = &out->grants[out->grant_count++];

@@ -60,8 +60,8 @@ uint64_t catalog_auth_version(const struct catalog *self);
 // Returns whether the setting `auth` is `log`: what would be refused is noted, and passes.
 bool catalog_auth_only_logs(const struct catalog *self);
 
-// Returns the id of the last grant that was added, or 0.
-uint64_t catalog_last_grant_id(const struct catalog *self);
+// Returns whether it is certain that no command has ever removed a grant.
+bool catalog_no_grant_removed(const struct catalog *self);
 // Both kinds come in the order of ids; position counts from 0.
 uint32_t catalog_grant_count(const struct catalog *self);
 const struct catalog_grant *catalog_grant_at(const struct catalog *self, uint32_t position);

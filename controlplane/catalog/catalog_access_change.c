@@ -278,6 +278,7 @@ void catalog__move_grants(struct catalog *self, uint32_t from, uint32_t to) {
         moved.version = access->version = self->version;
         if (to == 0 || grant_like(access, &moved) != NULL) {
             (void)drop_grants(access, moved.user, moved.id);
+            if (self->cluster_version >= CLUSTER_VERSION_LAPSED_GRANTS) { access->lapsed++; }
         } else {
             access->grants[i - 1] = moved;
         }

@@ -44,6 +44,7 @@ struct catalog__access {
     uint64_t last_grant;  // the ids given last
     uint64_t last_token;
     uint64_t forgotten;  // the version of the latest receipt that was dropped
+    uint64_t lapsed;     // grants that went with their keyspace, counted from cluster version 14
     uint32_t grant_count;
     uint32_t token_count;
     uint32_t receipt_count;

@@ -135,5 +135,6 @@ enum cluster_version {
     CLUSTER_VERSION_EXPIRY_BOUNDS = CLUSTER_VERSION_14,  // follower scans learn of expiry times
     CLUSTER_VERSION_REQUEUES = CLUSTER_VERSION_14,       // a message keeps its earlier periods
     CLUSTER_VERSION_JOB_OPTIONS = CLUSTER_VERSION_14,    // jobs with headers, skips and tuples
+    CLUSTER_VERSION_LAPSED_GRANTS = CLUSTER_VERSION_14,  // are told from removed ones
     CLUSTER_VERSION_FOLLOWERS = CLUSTER_VERSION_14,      // one record replaces a follower's pins
 };

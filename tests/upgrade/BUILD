@@ -148,7 +148,10 @@ cluster_test(
 
 cluster_test(
     name = "restores_test",
-    data = VERSIONS + ["//tests/cluster/backup:replace_test.py"],
+    data = VERSIONS + [
+        "//tests/cluster/backup:backup_catalog_test.py",
+        "//tests/cluster/backup:replace_test.py",
+    ],
     tags = ["full"],
 )
 

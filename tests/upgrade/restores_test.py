@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Interrupted restores that pass between this CLI and that of release 0.5."""
+"""Restores that involve the CLI or a node of release 0.5."""
 import pathlib
 import subprocess
 import sys
@@ -8,7 +8,9 @@ from unittest import mock
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster/backup"))
 
+import backup_catalog_test  # noqa: E402
 import replace_test  # noqa: E402
+from cluster import Cluster  # noqa: E402
 from versions import FORMER  # noqa: E402
 
 
@@ -37,6 +39,22 @@ class HandoverTest(replace_test.ReplaceCase):
                 self.assertEqual((done.returncode, "newer release" in done.stderr), (1, True), done.stderr)
             self.command("backup restore --into KS --resume")
             self.assertEqual({key: row[0] for key, row in self.rows().items()}, {b"a0": b"spoilt", b"z-last": b"good"})
+
+
+class FormerNodeTest(backup_catalog_test.CatalogCase):
+    # Regression: the node does not report removals, which passed for there being none.
+    def test_a_removed_grant_stays_removed(self):
+        self.create("shop")
+        self.cli("grant", "add", "app", "writer", "shop")
+        self.cli("grant", "add", "fired", "admin")
+        self.cli("backup", "create", "--all", "--to", self.saved)
+        cluster = Cluster(1)
+        cluster.nodes[0].program = FORMER[13].built("lightconed")
+        self.node = self.enterContext(cluster).found().nodes[0]
+        self.cli("backup", "restore", self.saved, "--all")
+        self.cli("grant", "remove", "fired")
+        self.cli("backup", "restore", self.saved, "--all", "--resume", code=4)
+        self.assertEqual([it["user"] for it in self.ask("grant", "list")["grants"]], ["app"])
 
 
 if __name__ == "__main__":

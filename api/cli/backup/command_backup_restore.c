@@ -109,7 +109,20 @@ static enum cli_exit restore(struct cli *cli, const struct backup_restore *spec,
     sourced.records = args_flag(&cli->args, "rows-only") ? NULL : records;
     char name[BACKUP_NAME_SIZE];
     if (spec->all) { sourced.into = backup_home_target(of, name); }
-    return backup_restore(cli, &sourced);
+    const enum cli_exit exit = backup_restore(cli, &sourced);
+    return exit == CLI_OK && spec->replace ? backup_grants_add_to_target(cli, &sourced) : exit;
+}
+
+// Continues an unfinished replace without reading its source, which has the grants.
+static bool take_over(struct cli *cli, const struct backup_restore *spec, uint64_t at,
+                      enum cli_exit *exit) {
+    if (!backup_replace_take_over(cli, spec, at, exit)) { return false; }
+    if (*exit == CLI_OK && spec->trusts_grants && !spec->abort) {
+        cli_warn_always(cli, "warning: this run only finished an earlier one, and added no grants; "
+                             "repeat it without --resume, or see `lightcone grant add`");
+        *exit = CLI_PARTIAL;
+    }
+    return true;
 }
 
 // With --resume, a relative time means that of the first run.
@@ -326,9 +339,7 @@ static enum cli_exit from_log_or_backup(struct cli *cli, struct backup_restore s
     spec.relative |= spec.latest;
     // The log may have grown since an interrupted run chose its end.
     enum cli_exit exit = CLI_OK;
-    if (spec.latest && spec.into != NULL && backup_replace_take_over(cli, &spec, 0, &exit)) {
-        return exit;
-    }
+    if (spec.latest && spec.into != NULL && take_over(cli, &spec, 0, &exit)) { return exit; }
     return from_inventory(cli, &spec, until);
 }
 
@@ -402,7 +413,7 @@ static enum cli_exit from_source(struct cli *cli, const struct backup_restore *s
         return cli_usage(cli, "--from live requires --at");
     }
     if (spec->into != NULL && (live || any_time || spec->abort) &&
-        backup_replace_take_over(cli, spec, any_time ? 0 : at, &exit)) {
+        take_over(cli, spec, any_time ? 0 : at, &exit)) {
         return exit;
     }
     if (!live && source != NULL) { return from_backup(cli, *spec, at); }
@@ -540,7 +551,7 @@ static const struct args_option options[] = {
     {.name = "grants",
      .kind = ARGS_FLAG,
      .help = "restore another cluster's newest saved grants even if their keyspace was deleted, or "
-             "this cluster has removed grants"},
+             "this cluster has removed grants; also adds them to replaced or skipped keyspaces"},
     {.name = "tokens",
      .kind = ARGS_FLAG,
      .help = "with --all: also restore the newest saved access tokens, even if they were revoked "

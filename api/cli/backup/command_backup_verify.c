@@ -98,6 +98,23 @@ static void verify_clusters(struct cli *cli, const struct backup_inventory *inve
     json_decref(list);
 }
 
+static void verify_histories(struct cli *cli, const struct backup_inventory *inventory,
+                             struct verdicts *out) {
+    static const char *const kinds[] = {BACKUP_HISTORY_NAMES, BACKUP_HISTORY_ACCESS};
+    const size_t size = strlen(BACKUP_HISTORY_PREFIX);
+    for (size_t i = 0; i < json_array_size(inventory->others); i++) {
+        const char *folder = json_string_value(json_array_get(inventory->others, i));
+        if (strncmp(folder, BACKUP_HISTORY_PREFIX, size) != 0) { continue; }
+        for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]); k++) {
+            const struct backup_history history = {inventory->store, folder + size, kinds[k]};
+            struct err err = {0};
+            if (backup_history_verify(&history, &err) == STATUS_OK) { continue; }
+            if (out->bad++ == 0) { out->first = err; }
+            if (cli->format == CLI_TABLE) { (void)fprintf(cli->out, "%s\n", err.message); }
+        }
+    }
+}
+
 static enum cli_exit verify_all(struct cli *cli, const struct backup_inventory *inventory) {
     const char *only = args_text(&cli->args, "backup");
     const bool found = only != NULL && backup_inventory_find(inventory, only) != NULL;
@@ -113,6 +130,7 @@ static enum cli_exit verify_all(struct cli *cli, const struct backup_inventory *
         }
     }
     if (!found) { verify_clusters(cli, inventory, only, &verdicts); }
+    if (only == NULL) { verify_histories(cli, inventory, &verdicts); }
     if (verdicts.bad > 0) {
         const bool damaged =
             verdicts.first.status == STATUS_CORRUPT || verdicts.first.status == STATUS_NOT_FOUND;

@@ -2,7 +2,10 @@
 load("//tests/harness:suite.bzl", "cluster_suite")
 
 exports_files(
-    ["replace_test.py"],
+    [
+        "backup_catalog_test.py",
+        "replace_test.py",
+    ],
     visibility = ["//tests/upgrade:__pkg__"],
 )
 
@@ -34,6 +37,7 @@ cluster_suite(
             "FollowerTest",
             "GrantsTest",
             "RegionTest",
+            "RepeatedRestoreTest",
             "SharedDirectoryTest",
             "UnobservedTest",
             "Version11Test",

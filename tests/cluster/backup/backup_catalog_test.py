@@ -15,6 +15,7 @@ import grpc
 import lightcone
 from active_case import place
 from cluster import LIGHTCONE, Cluster, cli, free_ports, put, wait
+from grpc_proxy import Breakpoint
 from scrape import series
 from secure import SecureCluster
 from stubs import pb, restore_id
@@ -735,6 +736,70 @@ class AccessTest(CatalogCase):
                 self.assertIn(("fired", "trusted"), self.grants(target))
 
 
+class RepeatedRestoreTest(CatalogCase):
+    GRANTS = [("app", "shop"), ("app", "wiki")]
+    SHOP = "--keyspace", "shop", "--into", "shop"
+    grants = AccessTest.grants
+
+    def setUp(self):
+        super().setUp()
+        self.create("shop", "wiki")
+        for user, keyspace in self.GRANTS:
+            self.cli("grant", "add", user, "writer", keyspace)
+        self.cli("cluster", "settings", "auth=log")
+        self.cli("backup", "create", "--all", "--to", self.saved)
+        self.node = self.enterContext(Cluster(1)).found().nodes[0]
+
+    def recover(self, *words, code=0):
+        return self.cli("backup", "restore", self.saved, *words, code=code)
+
+    def kill_after_a_grant(self, method, *words):
+        seen = set()
+
+        def stops(name, _):
+            seen.add(name)
+            return name == method and "GrantAdd" in seen
+        with Breakpoint(self.node.rpc, stops) as proxy:
+            line = [LIGHTCONE, "--address", proxy.address, "backup", "restore", self.saved, *words]
+            with subprocess.Popen(line, stdout=subprocess.DEVNULL) as process:
+                reached = proxy.reached.wait(90)
+                process.kill()
+        self.assertTrue(reached)
+
+    # Regression: only a new keyspace got grants, so --grants added none and exited with 0.
+    def test_withheld_grants_are_added_on_request(self):
+        self.cli("grant", "add", "typo", "admin")
+        self.cli("grant", "remove", "typo")
+        self.assertIn("--all --resume --grants", self.recover("--all", code=4).stderr)
+        for words in ("--all", "--resume"), ("--all", "--replace"), (*self.SHOP, "--replace"):
+            self.recover(*words)
+            self.assertEqual(self.grants(self.node), [])
+            self.recover(*words, "--grants")
+            self.assertEqual(self.grants(self.node), self.GRANTS if "--all" in words else self.GRANTS[:1])
+            self.cli("grant", "remove", "app")
+
+    # Regression: the first run's grants passed for rules of the cluster's own.
+    def test_a_resumed_restore_has_the_auth_setting(self):
+        self.kill_after_a_grant("KeyspaceCreate", "--all")
+        self.recover("--all", "--resume")
+        self.assertRegex(self.cli("cluster", "settings").stdout, "auth +log")
+        self.assertEqual(self.grants(self.node), self.GRANTS)
+
+    # Regression: the grants of an erased keyspace passed for removed ones.
+    def test_an_abort_or_an_erasure_removes_no_grant(self):
+        self.kill_after_a_grant("KeyspaceAlter", *self.SHOP)
+        self.cli("backup", "restore", "--into", "shop", "--abort")
+        self.erase(self.ask("keyspace", "list", "--deleted")["keyspaces"][0]["name"])
+        self.recover(*self.SHOP)
+        self.delete("shop")
+        self.erase("shop")
+        self.node.stop()  # The difference is stored.
+        self.node.start()
+        wait(lambda: cli("grant", "list", address=self.node.rpc, check=False).returncode == 0, 60, "the restart")
+        self.recover(*self.SHOP)
+        self.assertEqual(self.grants(self.node), self.GRANTS[:1])
+
+
 class DamagedNamesTest(CatalogCase):
     # Regression: the restore took the keyspace that had the name before, and exited with 0.
     def test_no_keyspace_is_chosen_by_an_outdated_name(self):
@@ -745,9 +810,12 @@ class DamagedNamesTest(CatalogCase):
         follower.saves("blue", self.write("blue", "newest")).stop()
         self.assertEqual(self.restore("blue", "latest")[0], "newest")
         last = max(self.saved.glob("catalog.*/names-*"))
+        min(self.saved.glob("catalog.*/names-*")).unlink()  # Release 0.5 prunes no markers.
+        self.cli("backup", "verify", self.saved)
         for damage in flip, pathlib.Path.unlink:
             with self.subTest(damage.__name__):
                 damage(last)
+                self.assertIn(last.name, self.cli("backup", "verify", self.saved, code=1).stderr)
                 self.assertIn(last.name, self.refusal("blue", "latest"))
                 self.restore_all("latest", code=4)
         backup, = (it for it in self.backups() if it.startswith("green"))

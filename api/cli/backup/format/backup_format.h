@@ -486,6 +486,8 @@ bool backup_history_is_stale(const json_t *snapshot, uint64_t at);
 NODISCARD enum status backup_history_visit(const struct backup_history *self,
                                            void (*visit)(void *ctx, const json_t *snapshot),
                                            void *ctx, struct err *err);
+// Fails at the first snapshot that is unreadable, or missing although it has a marker.
+NODISCARD enum status backup_history_verify(const struct backup_history *self, struct err *err);
 // Returns the entry of a keyspace in the "keyspaces" of a snapshot, or NULL.
 const json_t *backup_history_entry(const json_t *keyspaces, uint32_t id);
 // Adds or replaces a snapshot, an object with a "timestamp". May take the store's lock.

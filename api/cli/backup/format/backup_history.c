@@ -150,6 +150,24 @@ enum status backup_history_visit(const struct backup_history *self,
     return st;
 }
 
+// Release 0.5 trims the oldest snapshots without their markers.
+enum status backup_history_verify(const struct backup_history *self, struct err *err) {
+    json_t *files = json_object();
+    enum status st = list(self, files, err);
+    bool has_earlier = false;
+    for (uint64_t time = neighbors_of(self, files, 0).after; time != 0 && st == STATUS_OK;) {
+        const uint64_t next = neighbors_of(self, files, time).after;
+        json_t *snapshot = NULL;
+        st = read_snapshot(self, time, &snapshot, err);
+        if (st == STATUS_NOT_FOUND && !has_earlier && next != 0) { st = STATUS_OK; }
+        has_earlier |= snapshot != NULL;
+        json_decref(snapshot);
+        time = next;
+    }
+    json_decref(files);
+    return st;
+}
+
 const json_t *backup_history_entry(const json_t *keyspaces, uint32_t id) {
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *it = json_array_get(keyspaces, i);

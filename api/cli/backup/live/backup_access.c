@@ -22,16 +22,16 @@ enum status backup_grants_read(const struct session *session, json_t *grants, st
     return STATUS_OK;
 }
 
-// Ids count from 1, and are never reused. An older node does not report the last one.
-enum status backup_grants_any_removed(const struct session *session, bool *out, struct err *err) {
+enum status backup_rules_read(const struct session *session, struct backup_rules *out,
+                              struct err *err) {
     ARENA_SCOPE;
-    *out = false;
+    *out = (struct backup_rules){.none_removed = true};
     if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return STATUS_OK; }
     const Lightcone__V1__GrantListResponse *list =
         CALL(session, GrantList, NULL, err, BACKUP_RETRY, .freshness = CALL_NEEDS_FRESH);
     if (list == NULL) { return err->status; }
-    const size_t count = list->n_grants;
-    *out = list->last_id > count || (count > 0 && list->grants[count - 1]->id > count);
+    out->changed = list->auth_version != 0;
+    out->none_removed = list->none_removed || !out->changed;
     return STATUS_OK;
 }
 

@@ -160,9 +160,12 @@ bool backup_record_is_message(const struct backup_row *row);
 // Reads the grants on the session's keyspace or, if it has none, those on the whole cluster.
 NODISCARD enum status backup_grants_read(const struct session *session, json_t *grants,
                                          struct err *err);
-// Tells whether the cluster has ever removed a grant. It does not remember which.
-NODISCARD enum status backup_grants_any_removed(const struct session *session, bool *out,
-                                                struct err *err);
+struct backup_rules {
+    bool changed;       // the cluster's grants, tokens or settings, at any time
+    bool none_removed;  // it is certain that the cluster has never removed a grant
+};
+NODISCARD enum status backup_rules_read(const struct session *session, struct backup_rules *out,
+                                        struct err *err);
 // `keyspace` is a name, or "*".
 NODISCARD enum status backup_grants_add(const struct session *session, const json_t *grants,
                                         const char *keyspace, struct err *err);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keyspaces come first, in the order of their ids. Access and settings come last and are only added
-// to, so a restore cannot lock itself out. Only revocations precede the data that they protect.
+// to, so a restore cannot lock itself out. Only revocations precede the data that they protect,
+// and `auth` precedes everything, because only a cluster without rules gets it.
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/backup/restore/backup_restore.h"
@@ -16,7 +17,7 @@
 
 struct restoring {
     struct cli *cli;
-    const struct backup_restore *spec;
+    struct backup_restore *spec;
     const struct backup_inventory *inventory;
     struct session session;
     char origin[BACKUP_CLUSTER_ID_SIZE];  // that the backup must have; empty = any
@@ -31,8 +32,7 @@ struct restoring {
     json_t *missing;                         // the names of the keyspaces that are not restored
     json_t *incomplete;                      // and of those that are restored to an earlier time
     bool falls_short;                        // the error is that a log does not reach the time
-    bool is_own;     // this cluster wrote the backup, so its access rules are newer
-    bool had_rules;  // its grants, tokens or settings had been changed before this run
+    bool is_own;  // this cluster wrote the backup, so its access rules are newer
     json_t *report;
     struct err err;
 };
@@ -210,12 +210,15 @@ static enum cli_exit restore_member(struct restoring *self, size_t index,
     const struct backup_manifest *backup = self->members[index];
     const bool replaced = index < self->replaced;
     if (replaced || (args_flag(&cli->args, "resume") && is_in_the_way(self, backup))) {
-        cli_warn(cli, "keyspace %s %s; skipping it",
-                 backup_home_target(backup, (char[BACKUP_NAME_SIZE]){0}),
+        char name[BACKUP_NAME_SIZE];
+        struct backup_restore skipped = *self->spec;
+        skipped.of = backup;
+        skipped.into = backup_home_target(backup, name);
+        cli_warn(cli, "keyspace %s %s; skipping it", skipped.into,
                  replaced ? "was already restored" : "exists");
         (void)json_array_append_new(json_object_get(self->report, "keyspaces_skipped"),
                                     json_string(backup->keyspace));
-        return CLI_OK;
+        return backup_grants_add_to_target(cli, &skipped);
     }
     const uint64_t at = time_of(self, backup);
     if (at != self->at) {
@@ -293,56 +296,60 @@ static json_t *newest(const struct restoring *self, const char *part) {
     return json_object_get(json_object_get(self->access, part), part);
 }
 
-static enum status note_rules(struct restoring *self) {
-    ARENA_SCOPE;
-    if (!backup_has_version(&self->session, CLUSTER_VERSION_GRANTS)) { return STATUS_OK; }
-    const Lightcone__V1__GrantListResponse *list =
-        CALL(&self->session, GrantList, NULL, &self->err, BACKUP_CATALOG);
-    if (list == NULL) { return self->err.status; }
-    self->had_rules = list->auth_version != 0;
+static enum status inspect_target(struct restoring *self) {
+    char cluster_id[BACKUP_CLUSTER_ID_SIZE] = "";
+    struct backup_rules rules = {0};
+    enum status st = backup_origin_fetch(&self->session, cluster_id, &self->err);
+    if (st == STATUS_OK) { st = backup_rules_read(&self->session, &rules, &self->err); }
+    self->is_own = strcmp(backup_json_text(self->cluster, "cluster_id"), cluster_id) == 0;
+    self->spec->had_no_rules = !rules.changed;
+    return st;
+}
+
+static enum status restore_setting(struct restoring *self, const char *name, const char *value) {
+    Lightcone__V1__Setting setting = LIGHTCONE__V1__SETTING__INIT;
+    Lightcone__V1__ClusterSettingsRequest request = LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
+    setting.name = (char *)name;
+    setting.value = (char *)value;
+    request.set = (Lightcone__V1__Setting *[]){&setting};
+    request.n_set = 1;
+    const enum status st =
+        CALL_STATUS(&self->session, ClusterSettings, &request, &self->err, BACKUP_RETRY);
+    if (st != STATUS_OK) { return st; }
+    if (self->cli->format == CLI_TABLE) {
+        (void)fprintf(self->cli->out, "setting %s: %s\n", name, value);
+    }
+    cli_json_string(json_object_get(self->report, "settings"), name, value);
     return STATUS_OK;
 }
 
 // A cluster that has rules of its own may have turned `auth` on since an earlier restore.
+static enum status restore_auth(struct restoring *self) {
+    const char *auth = backup_json_text(newest(self, "settings"), "auth");
+    if (auth[0] == '\0' || is_in_doubt(self, "settings")) { return STATUS_OK; }
+    if (!self->is_own && self->spec->had_no_rules) { return restore_setting(self, "auth", auth); }
+    cli_warn(self->cli, "the backup has auth=log; this cluster keeps its current setting");
+    return STATUS_OK;
+}
+
 static enum status restore_settings(struct restoring *self) {
     json_t *settings = json_object_get(self->cluster, "settings");
-    if (!self->is_own) {
-        json_t *auth = json_incref(json_object_get(newest(self, "settings"), "auth"));
-        (void)json_object_del(settings, "auth");
-        if (!is_in_doubt(self, "settings")) { (void)json_object_set(settings, "auth", auth); }
-        json_decref(auth);
-    }
-    if ((self->is_own || self->had_rules) && json_object_del(settings, "auth") == 0) {
-        cli_warn(self->cli, "the backup has auth=log; this cluster keeps its current setting");
-    }
-    for (void *it = json_object_iter(settings); it != NULL;
+    enum status st = STATUS_OK;
+    for (void *it = json_object_iter(settings); it != NULL && st == STATUS_OK;
          it = json_object_iter_next(settings, it)) {
-        Lightcone__V1__Setting setting = LIGHTCONE__V1__SETTING__INIT;
-        Lightcone__V1__ClusterSettingsRequest request =
-            LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
-        setting.name = (char *)json_object_iter_key(it);
-        setting.value = (char *)backup_json_text(settings, setting.name);
-        request.set = (Lightcone__V1__Setting *[]){&setting};
-        request.n_set = 1;
-        const enum status st =
-            CALL_STATUS(&self->session, ClusterSettings, &request, &self->err, BACKUP_RETRY);
-        if (st != STATUS_OK) { return st; }
-        if (self->cli->format == CLI_TABLE) {
-            (void)fprintf(self->cli->out, "setting %s: %s\n", setting.name, setting.value);
-        }
+        const char *name = json_object_iter_key(it);
+        if (strcmp(name, "auth") == 0) { continue; }
+        st = restore_setting(self, name, backup_json_text(settings, name));
     }
-    (void)json_object_set(self->report, "settings", settings);
-    return STATUS_OK;
+    return st;
 }
 
 static enum status restore_grants(struct restoring *self) {
     json_t *grants = json_object_get(self->cluster, "grants");
-    char cluster_id[BACKUP_CLUSTER_ID_SIZE] = "";
-    enum status st = backup_origin_fetch(&self->session, cluster_id, &self->err);
-    self->is_own = strcmp(backup_json_text(self->cluster, "cluster_id"), cluster_id) == 0;
-    if (st == STATUS_OK && self->is_own) {
+    enum status st = STATUS_OK;
+    if (self->is_own) {
         st = backup_grants_drop_removed(self->cli, &self->session, grants, &self->err);
-    } else if (st == STATUS_OK) {
+    } else {
         backup_grants_warn_of_removed(self->cli, grants, newest(self, "grants"));
         grants = newest(self, "grants");
         st = backup_grants_withhold(&self->session, self->spec, grants,
@@ -421,12 +428,12 @@ static void report_damage(const struct restoring *self) {
 static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_fn restore) {
     struct cli *cli = self->cli;
     const char *id = backup_json_text(self->cluster, "id");
-    self->report = json_pack("{s:s,s:[],s:[],s:[],s:O,s:O}", "backup", id, "keyspaces",
+    self->report = json_pack("{s:s,s:[],s:[],s:[],s:O,s:O,s:{}}", "backup", id, "keyspaces",
                              "keyspaces_skipped", "tokens_skipped", "keyspaces_missing",
-                             self->missing, "keyspaces_incomplete", self->incomplete);
+                             self->missing, "keyspaces_incomplete", self->incomplete, "settings");
     backup_stale_warn(cli, self->cluster, id);
-    if (note_rules(self) != STATUS_OK || find_newest_access(self) != STATUS_OK ||
-        restore_revocations(self) != STATUS_OK) {
+    if (inspect_target(self) != STATUS_OK || find_newest_access(self) != STATUS_OK ||
+        restore_auth(self) != STATUS_OK || restore_revocations(self) != STATUS_OK) {
         return cli_fail_err(cli, &self->err, NULL);
     }
     for (size_t i = 0; self->members[i] != NULL; i++) {
@@ -452,7 +459,8 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
 enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_restore *spec,
                                      uint64_t at, backup_cluster_restore_fn restore) {
     const struct backup_inventory *inventory = spec->inventory;
-    struct restoring self = {.cli = cli, .spec = spec, .inventory = inventory, .at = at};
+    struct backup_restore copy = *spec;
+    struct restoring self = {.cli = cli, .spec = &copy, .inventory = inventory, .at = at};
     enum cli_exit exit = backup_origin_required(cli, inventory, NULL, self.origin);
     if (exit == CLI_OK) { exit = session_open(cli, &(struct session_options){0}, &self.session); }
     if (exit != CLI_OK) { return exit; }

@@ -3,11 +3,13 @@
 // still exist. Any other has only the store, where the keyspace's last definition is in its newest
 // backup or at the end of its log.
 #include "api/cli/backup/staging/backup_staging.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/minmax.h"
 
 #include <string.h>
 
-#define TRUST_HINT "--grants restores the saved ones anyway"
+#define TRUST_HINT \
+    "to restore them anyway, repeat with --replace --grants or --all --resume --grants"
 
 // The latest reason to doubt the saved grants, such as an unreadable file that may have newer ones.
 struct damage {
@@ -234,14 +236,17 @@ void backup_grants_warn_of_removed(struct cli *cli, const json_t *saved, const j
 
 enum status backup_grants_withhold(const struct session *session, const struct backup_restore *spec,
                                    json_t *grants, const char *doubt, struct err *err) {
-    bool has_removed = false;
+    struct backup_rules rules = {.none_removed = true};
     enum status st = STATUS_OK;
     if (json_array_size(grants) == 0) { return st; }
-    if (doubt == NULL && !spec->trusts_grants) {
-        st = backup_grants_any_removed(session, &has_removed, err);
+    // An older cluster may be unable to tell, but then its only rules are those of this run.
+    const bool is_new =
+        spec->had_no_rules && !backup_has_version(session, CLUSTER_VERSION_LAPSED_GRANTS);
+    if (doubt == NULL && !spec->trusts_grants && !is_new) {
+        st = backup_rules_read(session, &rules, err);
     }
-    if (has_removed) {
-        doubt = "this cluster has removed grants, possibly after an earlier restore; " TRUST_HINT;
+    if (!rules.none_removed) {
+        doubt = "this cluster may have removed them after an earlier restore; " TRUST_HINT;
     }
     if (doubt == NULL) { return st; }
     json_t *held = json_array();
@@ -285,4 +290,20 @@ enum status backup_grants_restore(struct cli *cli, const struct session *staging
     if (st == STATUS_OK) { st = backup_definition_add_grants(cli, staging, &newest, err); }
     json_decref(newest.definition);
     return st;
+}
+
+enum cli_exit backup_grants_add_to_target(struct cli *cli, const struct backup_restore *spec) {
+    if (!spec->trusts_grants || spec->previews || spec->abort) { return CLI_OK; }
+    char cluster_id[BACKUP_CLUSTER_ID_SIZE] = "";
+    struct session target;
+    struct err err = {0};
+    const enum cli_exit exit = session_open(cli, &(struct session_options){.raw = true}, &target);
+    if (exit != CLI_OK) { return exit; }
+    enum status st = backup_origin_fetch(&target, cluster_id, &err);
+    if (st == STATUS_OK && backup_is_foreign(spec->of, cluster_id)) {
+        st = lc_keyspace(target.client, spec->into, &target.keyspace, &err);
+        if (st == STATUS_OK) { st = backup_grants_restore(cli, &target, spec, &err); }
+    }
+    session_close(&target);
+    return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
 }

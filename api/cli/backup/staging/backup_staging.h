@@ -41,6 +41,7 @@ struct backup_restore {
     bool previews;     // --plan
     bool ignore_policy;
     bool trusts_grants;  // --grants
+    bool had_no_rules;   // --all found the cluster's grants, tokens and settings untouched
     bool strict;         // makes the new keyspace strict
     const char *into;
     uint32_t replicas;  // 0 = as for a new keyspace
@@ -235,6 +236,8 @@ NODISCARD enum status backup_staging_delete(const struct session *session,
 // In another cluster than the source's, these are the newest that were saved.
 NODISCARD enum status backup_grants_restore(struct cli *cli, const struct session *staging,
                                             const struct backup_restore *spec, struct err *err);
+// With --grants, adds those of another cluster to the existing keyspace `spec->into`.
+enum cli_exit backup_grants_add_to_target(struct cli *cli, const struct backup_restore *spec);
 // Names the saved grants that the newest list lacks.
 void backup_grants_warn_of_removed(struct cli *cli, const json_t *saved, const json_t *newest);
 // Empties a list of another cluster's grants if there is a `doubt` (NULL = none), or if this

@@ -861,14 +861,14 @@ class GrantListRequest(_message.Message):
     def __init__(self, user: _Optional[str] = ..., require_fresh: bool = ...) -> None: ...
 
 class GrantListResponse(_message.Message):
-    __slots__ = ["auth_version", "grants", "last_id"]
+    __slots__ = ["auth_version", "grants", "none_removed"]
     AUTH_VERSION_FIELD_NUMBER: _ClassVar[int]
     GRANTS_FIELD_NUMBER: _ClassVar[int]
-    LAST_ID_FIELD_NUMBER: _ClassVar[int]
+    NONE_REMOVED_FIELD_NUMBER: _ClassVar[int]
     auth_version: int
     grants: _containers.RepeatedCompositeFieldContainer[Grant]
-    last_id: int
-    def __init__(self, grants: _Optional[_Iterable[_Union[Grant, _Mapping]]] = ..., auth_version: _Optional[int] = ..., last_id: _Optional[int] = ...) -> None: ...
+    none_removed: bool
+    def __init__(self, grants: _Optional[_Iterable[_Union[Grant, _Mapping]]] = ..., auth_version: _Optional[int] = ..., none_removed: bool = ...) -> None: ...
 
 class GrantRemoveRequest(_message.Message):
     __slots__ = ["id", "user"]

@@ -290,6 +290,27 @@ static void test_grants_follow_their_keyspace(void **state) {
     assert_string_equal(catalog_grant_at(catalog, 0)->user, "all");
 }
 
+// Goal: from version 14, only a command counts as a removal, and followers learn the difference.
+static void test_lapsed_grants_are_not_removed_ones(void **state) {
+    (void)state;
+    for (uint32_t version = CLUSTER_VERSION_13; version <= CLUSTER_VERSION_14; version++) {
+        struct catalog *follower = catalog_create();
+        begin(version);
+        assert_int_equal(add("app", 1), STATUS_OK);
+        assert_int_equal(add("app", create("next")), STATUS_OK);
+        follow(follower);
+        assert_true(catalog_no_grant_removed(follower));
+        assert_int_equal(rename_to(2, "some"), STATUS_OK);  // merges the two
+        follow(follower);
+        assert_int_equal(catalog_grant_count(follower), 1);
+        assert_int_equal(catalog_no_grant_removed(follower), version == CLUSTER_VERSION_14);
+        assert_int_equal(send(change(CATALOG_GRANT_REMOVE, "app", 0)), STATUS_OK);
+        follow(follower);
+        assert_false(catalog_no_grant_removed(follower));
+        catalog_destroy(follower);
+    }
+}
+
 static void test_the_setting(void **state) {
     (void)state;
     char text[CATALOG_VALUE_TEXT_SIZE];
@@ -481,6 +502,7 @@ int main(void) {
         ACCESS_TEST(test_bad_commands_are_refused),
         ACCESS_TEST(test_limits),
         ACCESS_TEST(test_grants_follow_their_keyspace),
+        ACCESS_TEST(test_lapsed_grants_are_not_removed_ones),
         ACCESS_TEST(test_the_setting),
         ACCESS_TEST(test_version_8_takes_none_of_it),
         ACCESS_TEST(test_a_node_keeps_its_first_name),
