@@ -78,7 +78,8 @@ static struct backup_restore spec_of(const struct args *args) {
         .replays = until != NULL,
         .latest = until != NULL && strcmp(until, "latest") == 0,
         .relative = is_relative(args, "at") || is_relative(args, "until"),
-        .keep_effects = strcmp(args_text(args, "effects"), "keep") == 0};
+        .keep_effects = strcmp(args_text(args, "effects"), "keep") == 0,
+        .keeps_unchecked = strcmp(args_text(args, "effects"), "keep-unchecked") == 0};
 }
 
 // Returns whether the command means an active-active keyspace, rather than one of its homes.
@@ -500,10 +501,11 @@ static const struct args_option options[] = {
      .help = "has no effect; accepted for compatibility"},
     {.name = "effects",
      .kind = ARGS_CHOICE,
-     .placeholder = "dead|keep",
-     .help = "with --replace: dead-letter or keep pending messages of undone commits",
+     .placeholder = "dead|keep|keep-unchecked",
+     .help = "with --replace: dead-letter or keep pending messages of undone commits; "
+             "keep-unchecked lets --prefix ignore those outside it that are too old to check",
      .fallback = "dead",
-     .choices = "dead|keep"},
+     .choices = "dead|keep|keep-unchecked"},
     {.name = "allow-empty",
      .kind = ARGS_FLAG,
      .help = "with --from live: accept a time before the first known write; with --prefix: accept "

@@ -64,6 +64,7 @@ cluster_suite(
             "InterruptionTest.test_a_run_that_wakes_late_changes_nothing",
             "InterruptionTest.test_abort_in_every_phase",
             "InterruptionTest.test_resume_in_every_phase",
+            "PrefixTest.test_old_messages_are_checked_against_the_log",
             "PrefixTest.test_such_a_message_is_found_after_the_history_is_gone",
         ],
         "replace_test": [
@@ -74,6 +75,7 @@ cluster_suite(
             "NodeFaultTest",
             "QuorumLossTest",
             "ResumeAllTest",
+            "SurvivalTest.test_a_message_is_pending_only_if_the_backup_has_it",
             "SurvivalTest.test_a_restore_warns_if_it_brings_back_delivered_messages",
             "SurvivalTest.test_rows_larger_than_one_read",
         ],

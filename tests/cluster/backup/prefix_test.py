@@ -153,13 +153,37 @@ class PrefixTest(PrefixCase):
         self.undo(self.undo(self.good)["previous"])
         self.refused(self.line, "receipt/1")
 
+    def spoil_and_forget(self):
+        spoilt = self.txn("put acme/a spoilt", "emit mail acme/a undone")
+        self.command("keyspace alter KS --retention 10s")
+        wait(lambda: self.txn("put acme 1") and self.command(f"kv get KS acme/a --at {spoilt}", check=False).returncode, 180, "garbage collection")
+
+    # Regression: another tenant's scheduled message stopped every restore from beyond the retention period.
+    def test_old_messages_are_checked_against_the_log(self):
+        follower = self.start("backup follow KS --to DIR --interval 1s")
+        wait(lambda: list(pathlib.Path(self.dir).glob("*/MANIFEST")), 60, "the base backup")
+        line = f"backup restore DIR --until {self.txn('put acme/a good')} --prefix acme/ --into KS --replace"
+        self.txn("put zulu/a 1", "emit mail zulu/a reminder")
+        self.txn("put acme/a stray", "emit mail receipt/1 stray")
+        follower.terminate()
+        self.assertEqual(follower.wait(60), 0)
+        self.command("backup stop KS")
+        self.txn("put zulu/b 1", "emit mail zulu/b unlogged")
+        self.spoil_and_forget()
+        self.refused(line + " --effects keep-unchecked", "to be undone has a pending message outside the prefix, with key 'receipt/1'")
+        self.command(f"outbox skip KS mail receipt/1 {self.effects()[b'stray'][1]}")
+        self.refused(line, "too old to check has a pending message outside the prefix, with key 'zulu/b'")
+        self.command(line + " --effects keep-unchecked")
+        self.assertEqual((self.messages(), self.messages(dead=True)), ({"early", "other-early", "reminder", "unlogged"}, {"undone"}))
+        self.command(f"outbox skip KS mail zulu/b {self.effects()[b'unlogged'][1]}")
+        self.command(line)
+        self.assertEqual((self.texts()["acme/a"], "reminder" in self.messages()), ("good", True))
+
     # Regression: only the last write of each row was checked.
     def test_such_a_message_is_found_after_the_history_is_gone(self):
         self.command("backup create KS --to DIR")
         self.txn("put acme/a stray", "emit mail receipt/1 stray")
-        spoilt = self.txn("put acme/a spoilt")
-        self.command("keyspace alter KS --retention 10s")
-        wait(lambda: self.txn("put acme 1") and self.command(f"kv get KS acme/a --at {spoilt}", check=False).returncode, 180, "garbage collection")
+        self.spoil_and_forget()
         line = "backup restore DIR --prefix acme/ --into KS --replace"
         self.refused(line, "too old to check has a pending message outside the prefix, with key 'receipt/1'")
         self.command(f"outbox skip KS mail receipt/1 {self.effects()[b'stray'][1]}")

@@ -394,6 +394,24 @@ class SurvivalTest(ReplaceCase):
             warnings = self.command(f"backup restore DIR --into KS --replace {options}").stderr
             self.assertEqual((self.effects(), "even if they have been delivered" in warnings), (saved if returns else {}, returns))
 
+    # Regression: the message that an earlier backup had brought back stayed pending, so its work was done twice.
+    def test_a_message_is_pending_only_if_the_backup_has_it(self):
+        self.command("outbox topics create KS mail")
+        self.txn("put a 1", "emit mail a consumed", "emit mail z waiting")
+        self.command("backup create KS --to DIR")
+        first = self.ask("backup list DIR")["backups"][0]["timestamp"]
+        self.command(f"outbox skip KS mail a {self.effects()[b'consumed'][1]}")
+        self.command("backup create KS --to DIR")
+        line = "backup restore DIR --into KS --replace"
+        self.command(f"{line} --at {first}")
+        self.assertEqual([self.ask(f"{line} {it}")["dead_letters"] for it in ("--plan", "--rows-only")], [1, 0])
+        self.kill_at(line, "reopen")
+        self.command("backup restore --into KS --resume")
+        self.assertEqual((set(self.effects()), set(self.effects(dead=True))), ({b"waiting"}, {b"consumed"}))
+        for options, returned in ("", set()), (f"--at {first}", {b"consumed"}), ("--prefix a", set()):
+            self.command(f"{line} {options}")
+            self.assertEqual(set(self.effects()), {b"waiting"} | returned)
+
     # Regression: a job's row went back to `queued`, but its consumed message did not return.
     def test_consumed_messages_return_with_their_rows(self):
         for topic in "mail", "unused":

@@ -454,6 +454,26 @@ class ReplaceTest(RestoreCase):
         self.assertEqual(self.json("backup", "restore", self.folder, "--into", self.name, "--replace")["requeued"], 2)
         self.assertEqual([self.messages("eu"), self.messages("us")], [[b"eu"], [b"us"]])
 
+    # Regression: the message became pending, although the other home's backup had its consumer's writes.
+    def test_a_consumed_message_of_an_older_backup_is_a_dead_letter(self) -> None:
+        self.cli("backup", "create", self.in_us, "--to", self.folder)
+        self.deliver("us")
+        self.us.add("paid", 100)
+        self.converge()
+        self.cli("backup", "create", self.in_eu, "--to", self.folder)
+        self.assertIn("they are dead letters in region us", self.restore("--replace"))
+        self.assertEqual((self.us.get("paid"), self.messages("us"), self.messages("us", dead=True)), (b"100", [], [b"us"]))
+        self.assertEqual(self.messages("eu"), [b"eu"])
+
+    # Regression: the message that an earlier backup had brought back stayed pending, so its work was done twice.
+    def test_a_message_is_pending_only_if_the_backup_has_it(self) -> None:
+        first = self.json("backup", "create", self.name, "--to", self.folder)["timestamp"]
+        self.deliver("us")
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        for options, pending in [(("--at", first), [b"us"]), ((), [])] * 2:
+            self.restore("--replace", *options)
+            self.assertEqual((self.messages("eu"), self.messages("us")), ([b"eu"], pending))
+
     # Regression: they became pending in another home.
     def test_the_messages_of_a_removed_home_are_not_delivered_again(self) -> None:
         self.cli("backup", "create", self.name, "--to", self.folder)

@@ -324,6 +324,7 @@ enum status backup_home_peers_requeue(struct backup_home_peers *self,
     enum status st = STATUS_OK;
     if (self->spec.inventory == NULL || self->spec.records == NULL) { return st; }
     memset(unfiltered.superseded, 0, sizeof(unfiltered.superseded));
+    unfiltered.restored = self->spec.of->timestamp;
     backup_consumed_init(&consumed, NULL);
     for (size_t i = 0; i < to->to->count && st == STATUS_OK; i++) {
         const struct session home = backup_home_session(to->session, &to->to->items[i]);
@@ -338,9 +339,34 @@ enum status backup_home_peers_requeue(struct backup_home_peers *self,
         }
         consumed.records = from->records;
         st = backup_home_import_source(&unfiltered, from->of, &consumed.source, UINT64_MAX, err);
-        *count += consumed.pending;
+        *count += from->of->timestamp < unfiltered.restored ? 0 : consumed.pending;
     }
     consumed.source.close(&consumed.source);
+    return st;
+}
+
+enum status backup_home_peers_pending(struct backup_home_peers *self,
+                                      const struct backup_home_records *to,
+                                      struct backup_pending *out, uint32_t *places,
+                                      struct err *err) {
+    const struct backup_home_peer first = {.of = self->spec.of, .records = self->spec.records};
+    enum status st = STATUS_OK;
+    out->at = self->spec.inventory != NULL && first.records != NULL ? first.of->timestamp : 0;
+    for (size_t i = 0; i <= self->count && st == STATUS_OK && out->at != 0; i++) {
+        const struct backup_home_peer *from = i < self->count ? &self->items[i] : &first;
+        const struct backup_manifest *of = from->of;
+        if (of == NULL || from->records == NULL || from->lacks_records || !of->records.saved ||
+            of->records.inexact) {
+            out->at = 0;
+            break;
+        }
+        const struct backup_home home = backup_home_named(of->keyspace_id, of->keyspace);
+        *places |= 1U << backup_home_records_index(to, home.region);
+        out->at = min_u64(out->at, of->timestamp);
+        if (json_array_size(json_object_get(of->definition, "topics")) > 0) {
+            st = backup_pending_add(out, from->records, err);
+        }
+    }
     return st;
 }
 

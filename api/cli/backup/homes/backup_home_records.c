@@ -2,6 +2,7 @@
 #include "api/cli/backup/homes/backup_homes.h"
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/text.h"
+#include "txn/command/command_outbox.h"
 #include "txn/command/command_records.h"
 
 #include <inttypes.h>
@@ -45,7 +46,8 @@ struct filter {
     uint64_t after;
     uint64_t complete_until;
     uint64_t buries_at;  // 0 = pending messages stay pending
-    uint64_t messages;   // that were pending, in this pass
+    const char *reason;
+    uint64_t messages;  // that were pending, in this pass
     uint8_t key[COMMAND_RECORD_KEY_SIZE_MAX];
     uint8_t outcome[COMMAND_FACT_VALUE_SIZE_MAX];
     struct buf dead_letter;
@@ -53,10 +55,16 @@ struct filter {
 
 static enum status bury(struct filter *self, struct command_fact fact, struct backup_row *row,
                         struct err *err) {
+    struct command_outbox_row message;
+    if (command_outbox_record_decode(row->value, false, &message) != STATUS_OK) {
+        return err_set(err, STATUS_CORRUPT, "cannot decode a message in the backup");
+    }
+    // As in the node, a dead letter has no retry state.
     struct codec_writer w = codec_rewrite(&self->dead_letter);
     codec_put_u64(&w, self->buries_at);
-    codec_put_slice(&w, SLICE_LITERAL("restored from the backup of a removed home"));
-    codec_put_raw(&w, row->value);
+    codec_put_slice(&w, slice_from_string(self->reason));
+    codec_put_raw(&w, slice_make(message.txn.v, sizeof(message.txn.v)));
+    codec_put_raw(&w, message.tail);
     fact.topic |= COMMAND_TOPIC_DEAD;
     row->key = command_fact_key(&fact, self->key);
     row->value = buf_slice(w.buf);
@@ -96,11 +104,15 @@ enum status backup_home_import_source(const struct backup_home_records *self,
                                       struct err *err) {
     const uint32_t index = backup_home_index(of->keyspace_id);
     const bool is_drained = (self->drained >> index & 1) != 0;
+    const bool buries = is_drained || of->timestamp < self->restored;
     struct filter filter = {{next, rewind_filter, NULL},
                             records,
                             self->superseded[index],
                             complete_until,
-                            .buries_at = is_drained ? of->timestamp : 0};
+                            .buries_at = buries ? of->timestamp : 0,
+                            .reason = is_drained
+                                          ? "restored from the backup of a removed home"
+                                          : "it may have been consumed before the restored time"};
     if (filter.after >= of->timestamp) { return STATUS_OK; }
     buf_init(&filter.dead_letter, TEXT_BUF_MAX);
     const enum status st = backup_home_import(self, of, &filter.source, err);
@@ -110,8 +122,10 @@ enum status backup_home_import_source(const struct backup_home_records *self,
     cli_warn(self->cli,
              "warning: saved messages of %s that may have been delivered since: %" PRIu64
              "; they are %s in region %s%s",
-             of->keyspace, filter.messages, is_drained ? "dead letters" : "pending again",
+             of->keyspace, filter.messages, buries ? "dead letters" : "pending again",
              self->to->items[backup_home_records_index(self, from.region)].region,
-             is_drained ? ", so retry them if that home was removed with --force" : "");
+             is_drained ? ", so retry them if that home was removed with --force"
+             : buries   ? ", so retry those whose work the restored rows lack"
+                        : "");
     return STATUS_OK;
 }

@@ -34,6 +34,8 @@ struct restoring {
     struct backup_home_load load;
     struct backup_home_records records;
     struct backup_home_handover handover;
+    struct backup_pending saved;
+    uint32_t saved_places;  // a bit for each staging home to which that applies
     struct backup_report report;
     struct err err;
 };
@@ -188,6 +190,7 @@ static enum status amend(struct restoring *self, uint64_t after, uint64_t until,
         const struct session home = backup_home_session(&self->session, &self->staging.items[i]);
         struct backup_effects effects = {self->staging.items[i].name, after, until,
                                          .amendment = how};
+        effects.saved = (self->saved_places >> i & 1) != 0 ? &self->saved : NULL;
         st = backup_effects_amend(&home, &effects, &self->err);
         *count += effects.amended;
     }
@@ -211,7 +214,13 @@ static enum status add_records(struct restoring *self) {
     self->report.previous = self->handover.frozen;
     if (st != STATUS_OK || self->old.count == 0 || spec->keep_effects) { return st; }
     const uint64_t at = spec->of->timestamp;
-    st = amend(self, at, UINT64_MAX, AMENDMENT(BURY), &self->report.dead_letters);
+    if (self->handover.is_related) {
+        st = backup_home_peers_pending(self->source, &self->records, &self->saved,
+                                       &self->saved_places, &self->err);
+    }
+    if (st == STATUS_OK) {
+        st = amend(self, at, UINT64_MAX, AMENDMENT(BURY), &self->report.dead_letters);
+    }
     // A source from before an earlier restore undoes that restore.
     if (st != STATUS_OK || (spec->inventory != NULL && !self->handover.is_related)) { return st; }
     return amend(self, 0, at, AMENDMENT(BACK), &self->report.requeued);
@@ -318,6 +327,7 @@ enum cli_exit backup_home_restore(struct cli *cli, struct backup_home_peers *sou
     self.records = (struct backup_home_records){cli, &self.session, .to = &self.staging};
     self.handover =
         (struct backup_home_handover){source, &self.old, &self.records, .plan = plan_of(&self)};
+    keyset_init(&self.saved.names);
     enum status st = find_target(&self);
     if (st == STATUS_OK && spec->resume) {
         const struct session target = backup_home_session(session, &self.old.items[0]);
@@ -339,6 +349,7 @@ enum cli_exit backup_home_restore(struct cli *cli, struct backup_home_peers *sou
         exit = self.staging.count > 0 ? backup_report_failure(cli, spec, &self.err)
                                       : cli_fail_err(cli, &self.err, NULL);
     }
+    keyset_deinit(&self.saved.names);
     json_decref(self.report.other_homes);
     backup_manifest_deinit(&self.replaced);
     return exit;

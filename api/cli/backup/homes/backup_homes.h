@@ -54,7 +54,8 @@ struct backup_home_records {
     bool replaces;
     // By home number of the source: the replaced keyspace supersedes its records up to this time.
     uint64_t superseded[SHARD_HOME_NUMBERS];
-    uint32_t drained;  // a bit for each such number whose messages have probably been delivered
+    uint32_t drained;   // a bit for each such number whose messages have probably been delivered
+    uint64_t restored;  // messages saved before this time may have been consumed by then
 };
 
 // Returns the home number, or 0 for an ordinary keyspace.
@@ -119,10 +120,17 @@ NODISCARD enum status backup_home_peers_finish(struct backup_home_peers *self,
                                                const struct backup_home_records *to, json_t *report,
                                                struct err *err);
 // Imports the superseded messages that the replaced homes have consumed, once their outboxes are
-// copied. Adds the number of pending ones to *count.
+// copied. Adds the number of pending ones to *count. Those of a home that was saved before the
+// restored time become dead letters, because the other homes may have their consumers' writes.
 NODISCARD enum status backup_home_peers_requeue(struct backup_home_peers *self,
                                                 const struct backup_home_records *to,
                                                 uint64_t *count, struct err *err);
+// Adds the saved pending messages of all homes to *out, and sets its time. Sets a bit in *places
+// for each index in `to` that takes some home's messages.
+NODISCARD enum status backup_home_peers_pending(struct backup_home_peers *self,
+                                                const struct backup_home_records *to,
+                                                struct backup_pending *out, uint32_t *places,
+                                                struct err *err);
 
 // --- Decides whether a restore creates an active-active keyspace, and where.
 // Invariants: without --homes or --ignore-policy, no home is placed in a region that neither the

@@ -9,11 +9,16 @@ static void ignore(void *ctx, const char *topic, const Lightcone__V1__WaitingEff
     (void)it;
 }
 
+bool backup_outbox_is_exact(const struct backup_restore *spec) {
+    return spec->inventory != NULL && spec->records != NULL && !spec->of->records.inexact;
+}
+
 enum status backup_outbox_undo(struct backup_outbox *self, struct err *err) {
     struct backup_effects undone = {self->name, self->timestamp, self->undone_until,
                                     LIGHTCONE__V1__AMENDMENT__AMENDMENT_BURY, .range = self->range};
     struct backup_effects redone = {self->name, 0, self->timestamp,
                                     LIGHTCONE__V1__AMENDMENT__AMENDMENT_BACK, .range = self->range};
+    undone.saved = redone.saved = self->saved;
     if (self->only_counts) { undone.visit = redone.visit = ignore; }
     enum status st = backup_effects_amend(self->target, &undone, err);
     if (st == STATUS_OK && !self->foreign) {

@@ -7,7 +7,9 @@
 #include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/keyset.h"
+#include "api/cli/session/retain.h"
 #include "api/client/lightcone_stream.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 
 // --- Collections
@@ -55,14 +57,19 @@ enum status backup_prefix_check_staged(const struct backup_scope *range,
 
 // --- Messages
 
+enum { SEARCHES_MAX = 4 };
+
 // The pending messages whose keys are outside the range.
 struct outsiders {
     const struct backup_prefix_check *check;
     struct keyset commits;
-    uint64_t first;
+    uint64_t gc;     // the target's history has the later commits
+    uint64_t first;  // of those
     uint64_t last;
-    uint64_t undone;  // one of those commits that has written in the range; 0 = none
-    bool is_suspect;  // or that may have, for all that the history shows
+    struct backup_log log;  // of the source, for the earlier commits
+    uint64_t *logged;       // by segment: one of the commits in it, or 0
+    uint64_t undone;        // a commit that has written in the range; 0 = none
+    uint64_t unchecked;     // one that neither the history nor the log covers; 0 = none
     struct err *err;
 };
 
@@ -88,8 +95,35 @@ static void note_message(void *ctx, const char *topic, const Lightcone__V1__Wait
     (void)topic;
     if (commit == 0) { return; }
     (void)keyset_add(&self->commits, bytes_of(&commit));
-    self->first = min_u64(self->first, commit);
-    self->last = max_u64(self->last, commit);
+    if (commit > self->gc) {
+        self->first = min_u64(self->first, commit);
+        self->last = max_u64(self->last, commit);
+        return;
+    }
+    const struct backup_segment *segment = backup_log_next(&self->log, NULL, commit - 1);
+    *(segment != NULL ? &self->logged[segment - self->log.segments] : &self->unchecked) = commit;
+}
+
+static enum status note_entry(void *ctx, enum backup_entry kind, const struct backup_row *row,
+                              struct err *err) {
+    struct outsiders *self = ctx;
+    (void)err;
+    if (kind == BACKUP_ENTRY_ROW && backup_scope_contains(self->check->range, row->key) &&
+        keyset_has(&self->commits, bytes_of(&row->version))) {
+        self->undone = row->version;
+    }
+    return STATUS_OK;
+}
+
+static enum status search_log(struct outsiders *self) {
+    for (size_t i = 0; i < self->log.count && self->undone == 0; i++) {
+        if (self->logged[i] == 0) { continue; }
+        const enum status st =
+            backup_segment_read(&self->log, &self->log.segments[i], note_entry, self, self->err);
+        if (st != STATUS_OK && !backup_is_damage(st)) { return st; }
+        if (st != STATUS_OK) { self->unchecked = self->logged[i]; }
+    }
+    return STATUS_OK;
 }
 
 static enum status search_history(struct outsiders *self) {
@@ -112,32 +146,63 @@ static enum status search_history(struct outsiders *self) {
         }
     }
     lc_watch_close(watch);
-    if (st != STATUS_SNAPSHOT_TOO_OLD) { return st; }
-    self->undone = self->first;
-    self->is_suspect = true;
-    return STATUS_OK;
+    return st;
+}
+
+static void note_gc(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
+    struct outsiders *self = ctx;
+    self->gc = max_u64(self->gc, shard->gc);
+}
+
+// SNAPSHOT_TOO_OLD: repeat it with `reads_gc`, which costs a request per shard.
+static enum status search(struct outsiders *self, struct backup_effects *pending, bool reads_gc) {
+    const struct backup_prefix_check *check = self->check;
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    request.keyspace_id = check->target->keyspace;
+    enum status st =
+        reads_gc ? retain_walk(check->target, request, note_gc, self, self->err) : STATUS_OK;
+    if (st == STATUS_OK && self->gc > check->after && !check->foreign &&
+        check->spec->inventory != NULL) {
+        st = backup_log_open(&self->log, check->spec->of, self->err);
+    }
+    self->logged = mem_alloc_array(self->log.count + 1, sizeof(*self->logged));
+    keyset_init(&self->commits);
+    if (st == STATUS_OK) { st = backup_effects_amend(check->target, pending, self->err); }
+    if (st == STATUS_OK && self->last != 0) { st = search_history(self); }
+    if (st == STATUS_OK) { st = search_log(self); }
+    keyset_deinit(&self->commits);
+    mem_free(self->logged);
+    backup_log_deinit(&self->log);
+    return st;
 }
 
 static void refuse(void *ctx, const char *topic, const Lightcone__V1__WaitingEffect *it) {
     ARENA_SCOPE;
     struct outsiders *self = ctx;
-    if (undone_commit_of(self, it) != self->undone) { return; }
+    const bool is_known = self->undone != 0;
+    if (undone_commit_of(self, it) != (is_known ? self->undone : self->unchecked)) { return; }
     (void)err_set(self->err, STATUS_FAILED_PRECONDITION,
-                  "%s has a pending message outside the prefix, with key %.40s in topic %.30s: "
-                  "wait for its delivery, remove it with `outbox skip`, or use --effects keep",
-                  self->is_suspect ? "a commit too old to check" : "a commit to be undone",
-                  key_quote(key_of(it)), topic);
+                  "a commit %s has a pending message outside the prefix, with key %.40s in topic "
+                  "%.30s: %s",
+                  is_known ? "to be undone" : "too old to check", key_quote(key_of(it)), topic,
+                  is_known ? "wait for its delivery, remove it with `outbox skip`, or use "
+                             "--effects keep"
+                           : "if it is another tenant's, use --effects keep-unchecked");
 }
 
 static enum status check_messages(const struct backup_prefix_check *check, struct err *err) {
-    struct outsiders self = {check, .first = UINT64_MAX, .err = err};
+    struct outsiders self;
     struct backup_effects pending = {check->name, max_u64(check->after, check->checked),
                                      check->until, .visit = note_message, .ctx = &self};
-    keyset_init(&self.commits);
-    enum status st = backup_effects_amend(check->target, &pending, err);
-    if (st == STATUS_OK && self.last != 0) { st = search_history(&self); }
-    keyset_deinit(&self.commits);
-    if (st != STATUS_OK || self.undone == 0) { return st; }
+    enum status st = STATUS_SNAPSHOT_TOO_OLD;
+    for (int i = 0; i < SEARCHES_MAX && st == STATUS_SNAPSHOT_TOO_OLD; i++) {
+        self = (struct outsiders){check, .first = UINT64_MAX, .err = err};
+        st = search(&self, &pending, i > 0);
+    }
+    if (check->spec->keeps_unchecked) { self.unchecked = 0; }
+    if (st != STATUS_OK) { return st; }
+    *err = (struct err){0};
+    if (self.undone == 0 && self.unchecked == 0) { return st; }
     // This stands if the message has been delivered meanwhile, since there may be others.
     (void)err_set(err, STATUS_FAILED_PRECONDITION,
                   "commits to be undone have pending messages outside the prefix: wait for their "

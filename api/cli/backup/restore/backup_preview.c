@@ -91,7 +91,14 @@ enum cli_exit backup_preview(struct cli *cli, const struct backup_restore *spec,
                                          .foreign = foreign,
                                          .only_counts = true};
     enum status st = backup_diff_preview(&diff, spec->rows, note_change, &self, &err);
+    struct backup_pending saved = {.at = spec->of->timestamp};
+    keyset_init(&saved.names);
+    if (st == STATUS_OK && target->keyspace != 0 && !foreign && backup_outbox_is_exact(spec)) {
+        st = backup_pending_add(&saved, spec->records, &err);
+        self.outbox.saved = &saved;
+    }
     if (st == STATUS_OK && target->keyspace != 0) { st = backup_outbox_undo(&self.outbox, &err); }
+    keyset_deinit(&saved.names);
     if (st == STATUS_OK && spec->records != NULL && spec->inventory != NULL) {
         st = backup_outbox_count(&self.outbox, spec->records, &err);
     }

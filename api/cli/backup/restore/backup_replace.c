@@ -118,7 +118,9 @@ static enum status check_prefix(struct run *self) {
                                               .until = self->snapshot.timestamp,
                                               .keeps_messages =
                                                   plans(self, BACKUP_PLAN_KEEP_EFFECTS),
-                                              .checked = self->checked};
+                                              .checked = self->checked,
+                                              .spec = self->spec,
+                                              .foreign = plans(self, BACKUP_PLAN_FOREIGN)};
     if (aborts(self)) { return STATUS_OK; }
     const enum status st = backup_prefix_check(&check, &self->err);
     self->checked = self->snapshot.timestamp;
@@ -266,6 +268,28 @@ static enum status apply_settings(struct run *self) {
     return CALL_STATUS(&self->target.session, KeyspaceAlter, &request, &self->err, BACKUP_RETRY);
 }
 
+// Another run may have reopened the target and emptied the staged outbox. Nothing is left to do.
+static enum status undo_messages(struct run *self, struct backup_outbox *outbox) {
+    if (self->restore.plan.lineage.count == 0 || !has_staging(self)) {
+        return backup_outbox_undo(outbox, &self->err);
+    }
+    struct backup_manifest staged = {.timestamp = self->staging.fence.frozen};
+    struct backup_source *records = backup_records_of(&self->staging.session, &staged);
+    struct backup_pending saved = {.at = outbox->timestamp};
+    struct side now = self->target;
+    keyset_init(&saved.names);
+    outbox->saved = &saved;
+    enum status st = backup_pending_add(&saved, records, &self->err);
+    if (st == STATUS_OK) { st = send_action(self, &now, ACTION(LOOK)); }
+    if (st == STATUS_OK && now.fence.restore == self->target.fence.restore && !now.fence.opened) {
+        st = backup_outbox_undo(outbox, &self->err);
+    }
+    outbox->saved = NULL;
+    keyset_deinit(&saved.names);
+    records->close(records);
+    return st;
+}
+
 static enum status adjust_outbox(struct run *self) {
     struct backup_outbox outbox = {
         .target = &self->target.session,
@@ -280,7 +304,7 @@ static enum status adjust_outbox(struct run *self) {
         return STATUS_OK;
     }
     const bool is_live = self->restore.plan.pinned != 0;
-    enum status st = backup_outbox_undo(&outbox, &self->err);
+    enum status st = undo_messages(self, &outbox);
     if (st == STATUS_OK && (outbox.foreign || !is_live)) {
         if (has_staging(self)) {
             st = backup_outbox_restore(&outbox, self->cli, &self->staging.session,

@@ -3,6 +3,7 @@
 #include "api/cli/backup/homes/backup_homes.h"
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/backup/restore/backup_restore.h"
+#include "api/cli/backup/restore/backup_restore_internal.h"
 #include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
@@ -98,6 +99,12 @@ static enum status check(const struct backup_restore *spec, uint64_t timestamp,
         (spec->replicas != 0 && spec->replicas != plan->replicas)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "--effects and --replicas cannot change during a restore");
+    }
+    // The plan of a prefix is stored before the fill, and promises the messages.
+    if ((plan->flags & BACKUP_PLAN_PREFIX) != 0 && plan->lineage.count > 0 && spec->of != NULL &&
+        !backup_outbox_is_exact(spec)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "this restore began with the saved messages: repeat its original options");
     }
     return STATUS_OK;
 }

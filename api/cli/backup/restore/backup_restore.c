@@ -268,7 +268,8 @@ static enum status narrow(struct restoring *self) {
     const struct backup_restore *spec = self->spec;
     const struct backup_prefix_check check = {&self->target, spec->into,
                                               &spec->range,  spec->of->timestamp,
-                                              UINT64_MAX,    .keeps_messages = spec->keep_effects};
+                                              UINT64_MAX,    .keeps_messages = spec->keep_effects,
+                                              .spec = spec,  .foreign = self->foreign};
     struct backup_row first = {0};
     self->narrowed = *spec;
     self->narrowed.rows = backup_scope_rows(&spec->range, spec->rows);
@@ -565,7 +566,9 @@ static struct backup_plan plan_of(const struct restoring *self) {
         .rows = self->written.rows,
         .rows_expired = self->ended,
         .bytes = self->written.bytes,
-        .source = backup_staging_source(of)};
+        .source = backup_staging_source(of),
+        .lineage = {keeps_outcomes(self) && backup_outbox_is_exact(spec),
+                    {{backup_staging_source(of), of->timestamp}}}};
 }
 
 // In place, the progress row seals the staging keyspace. A new keyspace must not keep it.

@@ -71,12 +71,15 @@ struct backup_outbox {
     uint64_t undone_until;  // later messages stay pending
     bool foreign;           // as in the plan
     bool only_counts;
+    const struct backup_pending *saved;
     // Read-only.
     bool has_topics;
     uint64_t dead_letters;
     uint64_t requeued;
 };
 
+// Returns whether the source is a backup with all messages that were pending at its time.
+bool backup_outbox_is_exact(const struct backup_restore *spec);
 // Dead-letters the messages of undone commits, and requeues those of commits that come back.
 NODISCARD enum status backup_outbox_undo(struct backup_outbox *self, struct err *err);
 // Adds what the staging keyspace had at its fence: all records of another keyspace, or the target's
@@ -99,11 +102,13 @@ struct backup_prefix_check {
     uint64_t after;
     uint64_t until;
     bool keeps_messages;
-    uint64_t checked;  // the `until` of an earlier check that has passed; 0 = none
+    uint64_t checked;                   // the `until` of an earlier check that has passed; 0 = none
+    const struct backup_restore *spec;  // may lack its source
+    bool foreign;                       // as in the plan
 };
 
 // FAILED_PRECONDITION: the range cuts through a collection with indexes, or a pending message
-// outside it is from an undone commit, or from one that is older than the range's history.
+// outside it is from an undone commit, or from one that no history or log covers.
 NODISCARD enum status backup_prefix_check(const struct backup_prefix_check *self, struct err *err);
 // FAILED_PRECONDITION: the staged rows include the indexes of a partial collection.
 NODISCARD enum status backup_prefix_check_staged(const struct backup_scope *range,

@@ -5,28 +5,67 @@
 #include "txn/command/command_outbox.h"
 #include "txn/command/command_records.h"
 
-static void note_present(void *ctx, const char *topic, const Lightcone__V1__WaitingEffect *it) {
-    struct backup_consumed *self = ctx;
-    (void)topic;
-    buf_reset(&self->name);
-    text_addf(&self->name, "%s ", it->id);
-    text_add(&self->name, slice_make(it->effect->key.data, it->effect->key.len));
-    (void)keyset_add(&self->present, buf_slice(&self->name));
+static struct slice name_of_shown(const Lightcone__V1__WaitingEffect *it, struct buf *name) {
+    buf_reset(name);
+    text_addf(name, "%s ", it->id);
+    text_add(name, slice_make(it->effect->key.data, it->effect->key.len));
+    return buf_slice(name);
 }
 
-// Counts a message that it admits.
-static bool admit(struct backup_consumed *self, const struct backup_row *row) {
+// Returns false for anything but a message or a dead letter.
+static bool name_saved(const struct backup_row *row, struct buf *name, bool *is_dead) {
     const struct command_record record = {.key = row->key, .value = row->value};
     struct command_fact fact;
     struct command_outbox_row message;
     if (command_fact_decode(&record, &fact) != STATUS_OK || fact.topic == 0) { return false; }
-    const bool is_dead = (fact.topic & COMMAND_TOPIC_DEAD) != 0;
-    if (command_outbox_record_decode(row->value, is_dead, &message) != STATUS_OK) { return false; }
-    buf_reset(&self->name);
-    text_hex(&self->name, slice_make(fact.txn.v, sizeof(fact.txn.v)));
-    text_addf(&self->name, "-%u ", (unsigned)message.emit.ordinal);
-    text_add(&self->name, fact.start);
-    if (keyset_has(&self->present, buf_slice(&self->name))) { return false; }
+    *is_dead = (fact.topic & COMMAND_TOPIC_DEAD) != 0;
+    if (command_outbox_record_decode(row->value, *is_dead, &message) != STATUS_OK) { return false; }
+    buf_reset(name);
+    text_hex(name, slice_make(fact.txn.v, sizeof(fact.txn.v)));
+    text_addf(name, "-%u ", (unsigned)message.emit.ordinal);
+    text_add(name, fact.start);
+    return true;
+}
+
+enum status backup_pending_add(struct backup_pending *self, struct backup_source *records,
+                               struct err *err) {
+    struct backup_row row;
+    struct buf name;
+    enum status st = STATUS_OK;
+    buf_init(&name, TEXT_BUF_MAX);
+    records->rewind(records);
+    while ((st = records->next(records, &row, err)) == STATUS_OK && row.key.size > 0) {
+        bool is_dead = false;
+        if (name_saved(&row, &name, &is_dead) && !is_dead) {
+            (void)keyset_add(&self->names, buf_slice(&name));
+        }
+    }
+    records->rewind(records);
+    buf_deinit(&name);
+    return st;
+}
+
+bool backup_pending_has(const struct backup_pending *self, const Lightcone__V1__WaitingEffect *it) {
+    struct buf name;
+    buf_init(&name, TEXT_BUF_MAX);
+    const bool has = keyset_has(&self->names, name_of_shown(it, &name));
+    buf_deinit(&name);
+    return has;
+}
+
+static void note_present(void *ctx, const char *topic, const Lightcone__V1__WaitingEffect *it) {
+    struct backup_consumed *self = ctx;
+    (void)topic;
+    (void)keyset_add(&self->present, name_of_shown(it, &self->name));
+}
+
+// Counts a message that it admits.
+static bool admit(struct backup_consumed *self, const struct backup_row *row) {
+    bool is_dead = false;
+    if (!name_saved(row, &self->name, &is_dead) ||
+        keyset_has(&self->present, buf_slice(&self->name))) {
+        return false;
+    }
     self->pending += !is_dead;
     return true;
 }

@@ -28,11 +28,13 @@ static bool was_pending(const Lightcone__V1__WaitingEffect *it, uint64_t at) {
 // The commit's time is not enough: a restore to a time when it was undone has to undo it again.
 static bool is_chosen(const struct backup_effects *effects,
                       const Lightcone__V1__WaitingEffect *it) {
+    const struct backup_pending *saved = effects->saved;
+    const bool was_consumed =
+        saved != NULL && was_pending(it, saved->at) && !backup_pending_has(saved, it);
     if (revives(effects)) {
-        return was_pending(it, effects->until) && strcmp(it->reason, UNDONE) == 0;
+        return !was_consumed && was_pending(it, effects->until) && strcmp(it->reason, UNDONE) == 0;
     }
-    return it->timestamp > effects->after && it->timestamp <= effects->until &&
-           !was_pending(it, effects->after);
+    return it->timestamp <= effects->until && (was_consumed || !was_pending(it, effects->after));
 }
 
 static enum status amend_page(const struct session *session, struct backup_effects *effects,

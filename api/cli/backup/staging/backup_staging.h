@@ -52,6 +52,7 @@ struct backup_restore {
     bool swap;   // replaces by renaming instead of in place
     bool force;  // a swap may end change feeds
     bool keep_effects;
+    bool keeps_unchecked;  // messages outside the prefix whose commits are too old to check
     bool allow_empty;
     bool lossy;     // of concurrent values, the newest is enough
     bool all;       // it is part of --all
@@ -132,6 +133,7 @@ enum backup_plan_flag {
 enum { BACKUP_LINEAGE_MAX = 3 };  // what fits into the note of a fence
 
 // The outboxes that a restored home continues. It has taken over each one's messages up to `until`.
+// In place, it names the target's own outbox if the staging keyspace has an exact copy of that.
 struct backup_lineage {
     size_t count;
     struct backup_ancestor {
@@ -311,6 +313,19 @@ void backup_revision_keep(const struct session *to, struct backup_row *row, stru
 // Returns whether both are the same etcd key to a client, however they store its revision.
 bool backup_revisions_equal(const struct backup_row *a, const struct backup_row *b);
 
+// --- The messages that a source has as pending. One that a backup has brought back does not show
+// that it was ever consumed, so only the source can tell.
+
+struct backup_pending {
+    struct keyset names;
+    uint64_t at;  // the source has all that were pending at this time; 0 = it may lack any
+};
+
+// Reads the records, and rewinds them.
+NODISCARD enum status backup_pending_add(struct backup_pending *self, struct backup_source *records,
+                                         struct err *err);
+bool backup_pending_has(const struct backup_pending *self, const Lightcone__V1__WaitingEffect *it);
+
 // --- What an in-place restore does to the outbox.
 // Invariants: it may be repeated. An amendment expects a fenced keyspace.
 
@@ -326,8 +341,9 @@ struct backup_effects {
     // If set, it gets the effects one at a time, and they are counted but not amended.
     void (*visit)(void *ctx, const char *topic, const Lightcone__V1__WaitingEffect *effect);
     void *ctx;
-    size_t topic_count;        // read-only
-    _Atomic uint64_t amended;  // read-only
+    const struct backup_pending *saved;  // overrules a message's own history; may be NULL
+    size_t topic_count;                  // read-only
+    _Atomic uint64_t amended;            // read-only
 };
 NODISCARD enum status backup_effects_amend(const struct session *session,
                                            struct backup_effects *effects, struct err *err);
