@@ -101,7 +101,7 @@ class FollowerTest(MergeCase):
         self.assertEqual(len(self.pins()), 200)
         with self.assertRaises(grpc.RpcError) as caught:
             self.set(201)
-        self.assertIn("lost", caught.exception.details())
+        self.assertIn("expired or was released", caught.exception.details())
 
     def test_every_shard_follows_the_oldest_position_through_splits_and_merges(self):
         first = self.touch(b"z")
