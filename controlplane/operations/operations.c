@@ -216,13 +216,16 @@ static void observe_leader(const struct operations *self,
     uint64_t term = 0;
     const struct node_id leader = replicas->leader(replicas->ctx, known->id, &term);
     known->led_here = node_id_equal(leader, self->self);
-    if (leader.v == 0 || term == known->term) { return; }
+    if (leader.v == 0) { return; }
+    const uint64_t earlier_version = known->seen_version;
+    known->seen_version = catalog_version(self->catalog);
+    if (term == known->term) { return; }
     const bool first = known->term == 0 && node_id_equal(leader, known->leader);
     known->previous = first ? (struct node_id){0} : known->leader;
     known->leader = leader;
     known->term = term;
     known->led_ns = self->now_ns;
-    known->led_version = catalog_version(self->catalog);
+    known->led_version = earlier_version;
 }
 
 // --- Broken links

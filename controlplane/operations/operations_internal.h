@@ -90,7 +90,10 @@ struct operations_shard {
     struct node_id previous;  // from which the leader has it; 0 = it is the first
     uint64_t term;
     int64_t led_ns;
-    uint64_t led_version;  // of the catalog at that time
+    // Of the catalog when the previous leader was last seen. A later policy may have followed the
+    // transfer, since both are noticed only at the next round.
+    uint64_t led_version;
+    uint64_t seen_version;  // of the catalog when any leader was last seen
     bool led_here;
     struct operations_meter meter;
     struct operations_report report;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Where the leaders of a strict keyspace go if it names no leader regions.
+// Where the leaders of a strict keyspace go if it names no leader regions, and once it does.
 #include "tests/unit/controlplane/operations/operations_world.h"
 
 #include <setjmp.h>
@@ -75,12 +75,29 @@ static void test_leaders_of_an_ordinary_keyspace_spread(void **state) {
     assert_in_range(led_near_first(), 1, SHARDS / 2);
 }
 
+// Regression: a transfer and a policy of the same second looked like an operator's override.
+static void test_a_new_policy_moves_a_leader_that_has_just_arrived(void **state) {
+    (void)state;
+    world = world_create_at("abc", CLUSTER_VERSION_MAX);
+    world_keyspace(world, 1, 3);
+    world_run(world, HOUR);
+    const uint32_t former = world->shards[FIRST].leader;
+    struct catalog_policy policy = {0};
+    policy.leaders[0] = "abc"[former - 1];
+    world->shards[FIRST].leader = former % 3 + 1;
+    world->shards[FIRST].term++;
+    assert_int_equal(world_alter(world, &policy), STATUS_OK);
+    world_run(world, 30);
+    assert_int_equal(world->shards[FIRST].leader, former);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_leaders_follow_the_first_shard_and_stay, teardown),
         cmocka_unit_test_teardown(test_leaders_spread_over_regions_that_are_near, teardown),
         cmocka_unit_test_teardown(test_leaders_stay_during_a_short_delay, teardown),
         cmocka_unit_test_teardown(test_leaders_of_an_ordinary_keyspace_spread, teardown),
+        cmocka_unit_test_teardown(test_a_new_policy_moves_a_leader_that_has_just_arrived, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
