@@ -203,7 +203,7 @@ class Cluster:
 
     def found(self, replicas=None, deadline=30):
         """Founds the cluster at the first node; returns when every node stands in the catalogue and serves."""
-        want = replicas or min(len(self.nodes), 3)
+        want = min(len(self.nodes), 3) if replicas is None else replicas
         end = time.monotonic() + deadline
         while True:
             try:

@@ -25,7 +25,8 @@ class MachineLossTest(unittest.TestCase):
                 node.config.write_text(re.sub("region: .*\nzone: .*", f"host: machine{number}" if by_setting else "", node.config.read_text()))
 
     def start(self) -> None:
-        self.enterContext(self.cluster).found().create("t", shards=len(KEYS), splits=KEYS[1:])
+        """Without a number of replicas, the founder waits for all nodes, and so can choose from every machine."""
+        self.enterContext(self.cluster).found(replicas=0).create("t", shards=len(KEYS), splits=KEYS[1:])
 
     def ask(self, *words: str) -> dict:
         return json.loads(cli("--format", "json", *words, address=self.cluster.nodes[0].rpc, check=False).stdout)
