@@ -83,7 +83,7 @@ class DevelopmentClusterTest(PageCase):
         browser.shows("#operations", "No operations in progress")
         self.round_trips_stand_beside_the_light_floor()
         browser.shows("[data-disk='4']", r"^4 [\d.]+ \S*B [\d.]+ .iB [\d.]+ .iB \d+ %$")
-        browser.shows("[data-keyspace=bench]", r"^bench 24 0 MiB – 3 – survive \w+")
+        browser.shows("[data-keyspace=bench]", r"^bench 24 0 MiB – 3 – strict; survive \w+")
         self.keys_are_text()
         self.load_and_backlog_show()
         self.lightcone("node", "drain", 4)
@@ -218,7 +218,7 @@ class OtherClustersTest(PageCase):
         frozen.pause()
         browser.shows(".verdict", rf"^Needs attention Node {number} is unreachable.* Region region1 is down.* 3 shards under-replicated")
         killed.kill()
-        browser.shows(".verdict", r"^Shards are unavailable .*\d shards without a leader")
+        browser.shows(".verdict", r"^This node is isolated .*\d shards without a leader")
         browser.shows("#slow", "no reachable leader")
         browser.shows("[data-shard] .leader", r"\A(none\s*)+\Z")
 
