@@ -47,8 +47,11 @@ class OldChainTest(unittest.TestCase):
 
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.cluster, self.old = self.enterContext(Cluster(1)), FORMER[11].built("lightcone")
-        self.cluster.found()
+        self.old = FORMER[11].built("lightcone")
+        self.start()
+
+    def start(self, settings: str = "") -> None:
+        self.cluster = self.enterContext(Cluster(1, extra=settings)).found()
         self.call("keyspace create k --etcd")
         self.call("kv put k a saved")
 
@@ -104,6 +107,7 @@ class OldChainTest(unittest.TestCase):
         self.assert_whole("--until latest")
 
     def test_an_old_log(self) -> None:
+        self.start("dev_max_cluster_version: 13")  # from 14 on, an older CLI cannot continue a follower's record
         self.follow("b")
         self.follow("c", self.old)
         self.assertIn("an older CLI", self.follow("d"))
