@@ -5,7 +5,7 @@ from ctypes import POINTER, byref, c_char_p, c_int, c_int64, c_size_t, c_void_p
 from typing import Any
 
 LIBRARY = ctypes.CDLL("librdkafka.so.1")
-PARTITIONS, BROKERS, PRODUCE, FETCH, BEGINNING = 4, 3, 0, 1, -2
+PARTITIONS, BROKERS, PRODUCE, FETCH, LIST_OFFSETS, BEGINNING = 4, 3, 0, 1, 2, -2
 REQUEST_TIMED_OUT, TOPIC_AUTHORIZATION_FAILED = 7, 29
 
 
@@ -52,6 +52,10 @@ class Kafka:
         for partition in range(PARTITIONS):
             call("consume_stop", self.topic, partition)
         call("mock_push_request_errors_array", self.cluster, FETCH, c_size_t(count), (c_int * count)(*[error] * count))
+
+    def withdraw_list_offsets(self) -> None:
+        """New connections are told that the brokers lack this request, which a consumer needs."""
+        call("mock_set_apiversion", self.cluster, LIST_OFFSETS, -1, -1)
 
     def set_leader(self, partition: int, broker: int) -> None:
         """Broker -1 leaves the partition without a leader."""

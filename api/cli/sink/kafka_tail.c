@@ -85,7 +85,9 @@ enum status kafka_tail_find(const struct kafka_tail *self, struct slice text, st
     if (reader.topic != NULL) { rd_kafka_topic_destroy(reader.topic); }
     rd_kafka_destroy(reader.handle);
     if (error == RD_KAFKA_RESP_ERR_NO_ERROR) { return STATUS_OK; }
-    return err_set(
-        err, error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ? STATUS_IO : STATUS_UNAVAILABLE,
-        "cannot read the Kafka topic: %s", rd_kafka_err2str(error));
+    // Some gateways implement only the producer's part of the protocol.
+    const bool is_lasting = error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
+                            error == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE;
+    return err_set(err, is_lasting ? STATUS_IO : STATUS_UNAVAILABLE,
+                   "cannot read the Kafka topic: %s", rd_kafka_err2str(error));
 }

@@ -547,10 +547,12 @@ class FeedTest(TopicCase):
         sender = self.begin()
         self.read_kafka(kafka, self.start)
         self.stop(sender)
-        kafka.fail_fetches(TOPIC_AUTHORIZATION_FAILED, 100)
-        last, sender = self.write(b"later"), self.send()
-        self.says(sender, "would go unnoticed")
-        wait(lambda: int(self.pins()[0]["at"]) >= last, 60, "the delivery")
+        for obstruct, cause in (lambda: kafka.fail_fetches(TOPIC_AUTHORIZATION_FAILED, 100), "authoriz"), (kafka.withdraw_list_offsets, "supported"):
+            obstruct()
+            last, sender = self.write(b"later"), self.send()
+            self.assertIn("would go unnoticed", self.says(sender, cause))
+            wait(lambda: int(self.pins()[0]["at"]) >= last, 60, "the delivery")
+            self.stop(sender)
 
     def test_a_successors_events_are_no_sign_of_a_reset(self):
         kafka = self.use_kafka("")
