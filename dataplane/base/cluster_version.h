@@ -24,6 +24,7 @@ enum cluster_version {
     CLUSTER_VERSION_12 = 12,
     CLUSTER_VERSION_13 = 13,
     CLUSTER_VERSION_14 = 14,
+    CLUSTER_VERSION_MIN = CLUSTER_VERSION_13,  // the oldest at which a node runs shards
     CLUSTER_VERSION_MAX = CLUSTER_VERSION_14,
 
     // A gate names the feature that it needs. A release adds one version, shared by its features.
