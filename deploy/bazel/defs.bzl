@@ -151,7 +151,7 @@ def lightcone_cc_test(
         copts = [],
         waits = False,
         **kwargs):
-    """A cmocka program; tests/harness/README.md explains the tags.
+    """A cmocka program. tests/lib/test.h supplies its main, and tests/harness/README.md explains the tags.
 
     The size sets the time after which a test counts as hanging. Most take a second, but five
     minutes is what a machine that others use may need for the longest of them.
@@ -171,6 +171,7 @@ def lightcone_cc_test(
         deps = deps + [
             "//deploy/bazel/sys:cmocka",
             "//deploy/bazel/sys:jemalloc",
+            "//tests/lib:test",
         ],
         **kwargs
     )

@@ -59,3 +59,12 @@ lightcone_cc_library(
         "//txn/homes",
     ],
 )
+
+lightcone_cc_library(
+    name = "test",
+    testonly = True,
+    srcs = ["test.c"],
+    hdrs = ["test.h"],
+    visibility = ["//visibility:public"],
+    deps = ["//deploy/bazel/sys:cmocka"],
+)

@@ -116,6 +116,8 @@ TEXT_SUFFIXES = (".c", ".h", ".py", ".sh", ".bzl", ".proto", ".js", ".ts", ".yam
 SKIPPED_DIRS = {"node_modules", "__pycache__"}
 SELF = "tests/lint/"
 
+TEST_CASE_MACROS = {"TEST", "TEST_WITH"}  # of tests/lib/test.h; each begins a function
+
 UNFINISHED = re.compile(r"\b(TODO|FIXME|XXX)\b")
 ALLOW = re.compile(r"(?://|#)\s*lint: allow ([a-z-]+): \S")
 INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*("[^"\n]*"|<[^>\n]*>)', re.M)
@@ -209,6 +211,8 @@ def find_signature(tokens):
     words = [t for t, _ in tokens]
     if not words or words[0] == "typedef" or "=" in words:
         return None
+    if words[0] in TEST_CASE_MACROS and len(words) > 2:
+        return words[2], tokens[0][1], 1
     found, i = None, 0
     while i < len(words):
         if words[i] != "(":

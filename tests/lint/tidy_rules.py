@@ -175,6 +175,7 @@ BAD = [
       "api/rpc/README.md": ""},
      [("api/rpc/x.c", 2, "include-path")]),
     ("function_too_long", added(long_function(71)), [(RAFT_C, 2, "function-length")]),
+    ("test_case_too_long", added("TEST(test_a) {\n" + "    f();\n" * 69 + "}\n"), [(RAFT_C, 2, "function-length")]),
     ("parameters_definition",
      added("int f(int a, int b, int c,\n      int (*d)(int, int), int e, int g) {\n"
            "    return a;\n}"),

@@ -5,15 +5,12 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_events.h"
 #include "dataplane/replica/replica_room.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/fleet.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { SHARDS = 8, VALUE = 4000, ENTRY = VALUE + 200, BUDGET = 10 * ENTRY };
 
@@ -162,8 +159,7 @@ static void write_to_all(uint32_t count) {
 
 // --- Memory ---
 
-static void test_shards_share_the_cache(void **state) {
-    (void)state;
+TEST(test_shards_share_the_cache) {
     start((struct replica_budgets){.cache_size = BUDGET});
     write_to_all(20);
     for (uint32_t node = 1; node <= 3; node++) {
@@ -173,8 +169,7 @@ static void test_shards_share_the_cache(void **state) {
     finish();
 }
 
-static void test_shards_share_the_proposals(void **state) {
-    (void)state;
+TEST(test_shards_share_the_proposals) {
     start((struct replica_budgets){.proposals_size = BUDGET});
     assert_int_equal(propose(1, 0, BUDGET), STATUS_OK);
     assert_int_equal(propose(1, 1, VALUE), STATUS_OVERLOADED);
@@ -183,8 +178,7 @@ static void test_shards_share_the_proposals(void **state) {
     finish();
 }
 
-static void test_one_shard_leaves_proposals_to_the_others(void **state) {
-    (void)state;
+TEST(test_one_shard_leaves_proposals_to_the_others) {
     start((struct replica_budgets){.proposals_size = BUDGET});
     for (uint32_t i = 0; i < 20; i++) {
         (void)propose(1, 0, VALUE);
@@ -196,8 +190,7 @@ static void test_one_shard_leaves_proposals_to_the_others(void **state) {
 }
 
 // Regression: the first prepare used up the budget, so the second aborted every attempt.
-static void test_a_commit_may_exceed_the_proposals(void **state) {
-    (void)state;
+TEST(test_a_commit_may_exceed_the_proposals) {
     static const uint8_t value[BUDGET];
     uint8_t low[SHARD_KEY_SIZE_MAX];
     start((struct replica_budgets){.proposals_size = BUDGET});
@@ -212,8 +205,7 @@ static void test_a_commit_may_exceed_the_proposals(void **state) {
 
 // --- Flow control ---
 
-static void test_a_returning_peer_gets_one_window(void **state) {
-    (void)state;
+TEST(test_a_returning_peer_gets_one_window) {
     start((struct replica_budgets){.unacked_size = BUDGET});
     fleet_stop(fleet, 3);
     write_to_all(20);
@@ -226,8 +218,7 @@ static void test_a_returning_peer_gets_one_window(void **state) {
     finish();
 }
 
-static void test_probes_carry_no_bulk_data(void **state) {
-    (void)state;
+TEST(test_probes_carry_no_bulk_data) {
     start((struct replica_budgets){.unacked_size = ENTRY});
     fleet_stop(fleet, 3);
     write_to_all(2);
@@ -244,8 +235,7 @@ static void test_probes_carry_no_bulk_data(void **state) {
     finish();
 }
 
-static void test_a_busy_shard_does_not_starve_another(void **state) {
-    (void)state;
+TEST(test_a_busy_shard_does_not_starve_another) {
     start((struct replica_budgets){.unacked_size = UINT64_C(4) * BUDGET});
     for (uint32_t i = 0; i < 2000; i++) {
         assert_int_equal(propose(1, 0, VALUE), STATUS_OK);
@@ -258,8 +248,7 @@ static void test_a_busy_shard_does_not_starve_another(void **state) {
     finish();
 }
 
-static void test_a_silent_replica_releases_the_link(void **state) {
-    (void)state;
+TEST(test_a_silent_replica_releases_the_link) {
     start((struct replica_budgets){.unacked_size = BUDGET});
     fleet->nodes[3].deaf_to_shard = shards[0];
     write_to_all(20);
@@ -268,8 +257,7 @@ static void test_a_silent_replica_releases_the_link(void **state) {
     finish();
 }
 
-static void test_the_catalog_passes_full_budgets(void **state) {
-    (void)state;
+TEST(test_the_catalog_passes_full_budgets) {
     start((struct replica_budgets){.unacked_size = BUDGET, .unsynced_size = BUDGET});
     fleet->nodes[3].holds_sync = true;
     write_to_all(5);
@@ -279,8 +267,7 @@ static void test_the_catalog_passes_full_budgets(void **state) {
     finish();
 }
 
-static void test_leaders_share_the_unsynced_bytes_of_a_follower(void **state) {
-    (void)state;
+TEST(test_leaders_share_the_unsynced_bytes_of_a_follower) {
     start((struct replica_budgets){.unsynced_size = BUDGET});
     lead(2, shards[1]);
     const uint64_t before = logged(3);
@@ -293,8 +280,7 @@ static void test_leaders_share_the_unsynced_bytes_of_a_follower(void **state) {
     finish();
 }
 
-static void test_dropped_appends_are_resent_after_the_sync(void **state) {
-    (void)state;
+TEST(test_dropped_appends_are_resent_after_the_sync) {
     start((struct replica_budgets){.unacked_size = BUDGET, .unsynced_size = BUDGET});
     fleet_stop(fleet, 3);
     write_to(0, 500);
@@ -304,8 +290,7 @@ static void test_dropped_appends_are_resent_after_the_sync(void **state) {
     finish();
 }
 
-static void test_proposals_wait_for_the_sync(void **state) {
-    (void)state;
+TEST(test_proposals_wait_for_the_sync) {
     start((struct replica_budgets){.unsynced_size = BUDGET});
     const uint64_t before = logged(1);
     fleet->nodes[1].holds_sync = true;
@@ -314,8 +299,7 @@ static void test_proposals_wait_for_the_sync(void **state) {
     finish();
 }
 
-static void test_waiting_proposals_hold_back_the_closed_timestamp(void **state) {
-    (void)state;
+TEST(test_waiting_proposals_hold_back_the_closed_timestamp) {
     start((struct replica_budgets){.unsynced_size = BUDGET});
     write_to(1, 1);
     fleet_run(fleet, 50);
@@ -335,8 +319,7 @@ static void test_waiting_proposals_hold_back_the_closed_timestamp(void **state) 
 
 // --- The log ---
 
-static void test_the_largest_log_is_truncated_first(void **state) {
-    (void)state;
+TEST(test_the_largest_log_is_truncated_first) {
     start((struct replica_budgets){.log_size = BUDGET, .snapshot_size = BUDGET});
     const uint64_t needed = frontiers(3, 1).last;
     fleet_stop(fleet, 3);
@@ -350,8 +333,7 @@ static void test_the_largest_log_is_truncated_first(void **state) {
     finish();
 }
 
-static void test_an_idle_log_shrinks_with_the_free_space(void **state) {
-    (void)state;
+TEST(test_an_idle_log_shrinks_with_the_free_space) {
     start((struct replica_budgets){.log_size = 1 << 30});
     fleet_stop(fleet, 3);
     write_to(0, 50);
@@ -363,8 +345,7 @@ static void test_an_idle_log_shrinks_with_the_free_space(void **state) {
     finish();
 }
 
-static void test_a_large_last_entry_is_truncated(void **state) {
-    (void)state;
+TEST(test_a_large_last_entry_is_truncated) {
     start((struct replica_budgets){.log_size = BUDGET});
     assert_int_equal(propose(1, 0, BUDGET), STATUS_OK);
     fleet_run(fleet, 3000);
@@ -372,8 +353,7 @@ static void test_a_large_last_entry_is_truncated(void **state) {
     finish();
 }
 
-static void test_a_live_peer_is_spared_up_to_a_limit(void **state) {
-    (void)state;
+TEST(test_a_live_peer_is_spared_up_to_a_limit) {
     start((struct replica_budgets){.log_size = BUDGET});
     fleet->nodes[3].deaf_to_shard = shards[0];
     write_to(0, 30);
@@ -405,15 +385,13 @@ static void fill_a_log_that_awaits_a_snapshot(void) {
     }
 }
 
-static void test_a_log_that_awaits_a_snapshot_stops_growing(void **state) {
-    (void)state;
+TEST(test_a_log_that_awaits_a_snapshot_stops_growing) {
     fill_a_log_that_awaits_a_snapshot();
     assert_in_range(log_size(3, 0), BUDGET, 2 * BUDGET);
     finish();
 }
 
-static void test_a_new_leader_recovers_its_quorum_with_a_full_log(void **state) {
-    (void)state;
+TEST(test_a_new_leader_recovers_its_quorum_with_a_full_log) {
     fill_a_log_that_awaits_a_snapshot();
     fleet_stop(fleet, 1);
     fleet_stop(fleet, 2);
@@ -426,8 +404,7 @@ static void test_a_new_leader_recovers_its_quorum_with_a_full_log(void **state) 
     finish();
 }
 
-static void test_a_full_log_leaves_the_link_to_other_shards(void **state) {
-    (void)state;
+TEST(test_a_full_log_leaves_the_link_to_other_shards) {
     fill_a_log_that_awaits_a_snapshot();
     write_to(0, 30);
     write_to(1, 100);
@@ -436,29 +413,6 @@ static void test_a_full_log_leaves_the_link_to_other_shards(void **state) {
     finish();
 }
 
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_shards_share_the_cache),
-        cmocka_unit_test(test_shards_share_the_proposals),
-        cmocka_unit_test(test_one_shard_leaves_proposals_to_the_others),
-        cmocka_unit_test(test_a_commit_may_exceed_the_proposals),
-        cmocka_unit_test(test_a_returning_peer_gets_one_window),
-        cmocka_unit_test(test_probes_carry_no_bulk_data),
-        cmocka_unit_test(test_a_busy_shard_does_not_starve_another),
-        cmocka_unit_test(test_a_silent_replica_releases_the_link),
-        cmocka_unit_test(test_the_catalog_passes_full_budgets),
-        cmocka_unit_test(test_leaders_share_the_unsynced_bytes_of_a_follower),
-        cmocka_unit_test(test_dropped_appends_are_resent_after_the_sync),
-        cmocka_unit_test(test_proposals_wait_for_the_sync),
-        cmocka_unit_test(test_waiting_proposals_hold_back_the_closed_timestamp),
-        cmocka_unit_test(test_the_largest_log_is_truncated_first),
-        cmocka_unit_test(test_an_idle_log_shrinks_with_the_free_space),
-        cmocka_unit_test(test_a_large_last_entry_is_truncated),
-        cmocka_unit_test(test_a_live_peer_is_spared_up_to_a_limit),
-        cmocka_unit_test(test_a_log_that_awaits_a_snapshot_stops_growing),
-        cmocka_unit_test(test_a_new_leader_recovers_its_quorum_with_a_full_log),
-        cmocka_unit_test(test_a_full_log_leaves_the_link_to_other_shards),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

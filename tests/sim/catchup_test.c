@@ -7,15 +7,12 @@
 #include "dataplane/replica/replica_debt.h"
 #include "dataplane/replica/replica_events.h"
 #include "dataplane/replica/replica_room.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum {
     SHARDS_MAX = 4,
@@ -172,6 +169,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(NULL, teardown);
+
 static void on_done(struct replica_proposal *self, const struct replica_proposal_result *result) {
     (void)result;
     mem_free(self);
@@ -247,8 +246,7 @@ static uint64_t match_index(void) {
 
 // --- Sending stored entries ---
 
-static void test_many_small_entries_take_few_round_trips_and_are_sent_once(void **state) {
-    (void)state;
+TEST(test_many_small_entries_take_few_round_trips_and_are_sent_once) {
     enum { BATCHES = 40, BATCH = 1000 };
     start(&(struct scene){.repeats = true, .log_size = UINT64_C(1) << 30});
     fleet->nodes[LAGGING].holds_sync = true;
@@ -272,8 +270,7 @@ static void test_many_small_entries_take_few_round_trips_and_are_sent_once(void 
 
 // --- Throttling ---
 
-static void test_a_fast_node_catches_up_without_throttling(void **state) {
-    (void)state;
+TEST(test_a_fast_node_catches_up_without_throttling) {
     start(&(struct scene){.link_rate = UINT64_C(2) * DEMAND});
     miss(5);
     write_until_caught_up(15);
@@ -288,8 +285,7 @@ static void assert_awaited(void) {
     assert_int_equal(scene.snapshots, 0);
 }
 
-static void test_a_node_with_a_slower_disk_catches_up(void **state) {
-    (void)state;
+TEST(test_a_node_with_a_slower_disk_catches_up) {
     start(&(struct scene){.disk_rate = DEMAND * 2 / 3});
     assert_awaited();
     scene.disk_rate *= 100;
@@ -297,20 +293,17 @@ static void test_a_node_with_a_slower_disk_catches_up(void **state) {
     assert_string_equal(replica_table_debt(table()).state, "free");
 }
 
-static void test_a_node_with_a_slower_link_catches_up(void **state) {
-    (void)state;
+TEST(test_a_node_with_a_slower_link_catches_up) {
     start(&(struct scene){.link_rate = DEMAND * 2 / 3});
     assert_awaited();
 }
 
-static void test_several_shards_catch_up_over_one_link(void **state) {
-    (void)state;
+TEST(test_several_shards_catch_up_over_one_link) {
     start(&(struct scene){.link_rate = DEMAND * 2 / 3, .shard_count = SHARDS_MAX});
     assert_awaited();
 }
 
-static void test_a_node_that_dies_releases_the_writers(void **state) {
-    (void)state;
+TEST(test_a_node_that_dies_releases_the_writers) {
     start(&(struct scene){.link_rate = DEMAND * 2 / 3});
     miss(3);
     assert_int_equal(scene.refused, 0);
@@ -323,8 +316,7 @@ static void test_a_node_that_dies_releases_the_writers(void **state) {
     assert_int_equal(scene.refused, 0);
 }
 
-static void test_a_node_that_is_too_slow_holds_neither_writers_nor_the_log(void **state) {
-    (void)state;
+TEST(test_a_node_that_is_too_slow_holds_neither_writers_nor_the_log) {
     start(&(struct scene){.disk_rate = DEMAND / 6});
     write_for(20);
     assert_int_equal(scene.refused, 0);
@@ -335,8 +327,7 @@ static void test_a_node_that_is_too_slow_holds_neither_writers_nor_the_log(void 
 
 // --- Snapshots ---
 
-static void test_a_full_log_index_keeps_the_entries_of_a_catch_up(void **state) {
-    (void)state;
+TEST(test_a_full_log_index_keeps_the_entries_of_a_catch_up) {
     start(&(struct scene){.link_rate = DEMAND * 2 / 3});
     miss(3);
     write_for(15);
@@ -345,8 +336,7 @@ static void test_a_full_log_index_keeps_the_entries_of_a_catch_up(void **state) 
 }
 
 // At the full write rate, the log would outgrow four times its budget during each transfer.
-static void test_one_snapshot_is_enough_for_a_slower_node(void **state) {
-    (void)state;
+TEST(test_one_snapshot_is_enough_for_a_slower_node) {
     start(&(struct scene){.link_rate = DEMAND / 2, .log_size = UINT64_C(5) * DEMAND});
     miss(12);
     assert_true(trim_index() > match_index());
@@ -354,16 +344,14 @@ static void test_one_snapshot_is_enough_for_a_slower_node(void **state) {
     assert_int_equal(scene.snapshots, 1);
 }
 
-static void test_a_snapshot_replaces_a_larger_log(void **state) {
-    (void)state;
+TEST(test_a_snapshot_replaces_a_larger_log) {
     start(&(struct scene){.repeats = true, .log_size = UINT64_C(32) * DEMAND});
     miss(8);
     write_until_caught_up(10);
     assert_int_equal(scene.snapshots, 1);
 }
 
-static void test_the_log_is_kept_if_the_snapshot_is_larger(void **state) {
-    (void)state;
+TEST(test_the_log_is_kept_if_the_snapshot_is_larger) {
     start(&(struct scene){.repeats = true, .log_size = UINT64_C(32) * DEMAND});
     scene.repeats = false;
     write_for(10);
@@ -372,23 +360,4 @@ static void test_the_log_is_kept_if_the_snapshot_is_larger(void **state) {
     miss(8);
     write_until_caught_up(10);
     assert_int_equal(scene.snapshots, 0);
-}
-
-#define TEST(name) cmocka_unit_test_teardown(name, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_many_small_entries_take_few_round_trips_and_are_sent_once),
-        TEST(test_a_fast_node_catches_up_without_throttling),
-        TEST(test_a_node_with_a_slower_disk_catches_up),
-        TEST(test_a_node_with_a_slower_link_catches_up),
-        TEST(test_several_shards_catch_up_over_one_link),
-        TEST(test_a_node_that_dies_releases_the_writers),
-        TEST(test_a_node_that_is_too_slow_holds_neither_writers_nor_the_log),
-        TEST(test_a_full_log_index_keeps_the_entries_of_a_catch_up),
-        TEST(test_one_snapshot_is_enough_for_a_slower_node),
-        TEST(test_a_snapshot_replaces_a_larger_log),
-        TEST(test_the_log_is_kept_if_the_snapshot_is_larger),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,14 +6,10 @@
 #include "controlplane/node/node_skew.h"
 #include "dataplane/hlc/hlc_time.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 #define KEY       SLICE_LITERAL("\0\0\0\1key")
 #define SECOND_US INT64_C(1000000)
@@ -37,6 +33,8 @@ static int teardown(void **state) {
     fleet_destroy(fleet);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static struct node_core *core(uint32_t node) {
     return fleet->nodes[node].core;
@@ -69,8 +67,7 @@ static void await_leader(void) {
                 replica_is_leader(fleet_replica(fleet, 3, shard)));
 }
 
-static void test_a_clock_that_is_ahead_at_boot_reaches_no_timestamp(void **state) {
-    (void)state;
+TEST(test_a_clock_that_is_ahead_at_boot_reaches_no_timestamp) {
     power_cut(0);
     boot(3, 2 * DAY_US);
     fleet_run(fleet, SETTLE_MS);
@@ -90,8 +87,7 @@ static void test_a_clock_that_is_ahead_at_boot_reaches_no_timestamp(void **state
     }
 }
 
-static void test_the_confirmed_one_of_two_nodes_leads(void **state) {
-    (void)state;
+TEST(test_the_confirmed_one_of_two_nodes_leads) {
     fleet_stop(fleet, 2);
     for (int64_t days = -2; days <= 2; days += 4) {
         fleet_stop(fleet, 3);
@@ -103,8 +99,7 @@ static void test_the_confirmed_one_of_two_nodes_leads(void **state) {
     }
 }
 
-static void test_two_clocks_in_doubt_refuse_commits_until_one_is_trusted(void **state) {
-    (void)state;
+TEST(test_two_clocks_in_doubt_refuse_commits_until_one_is_trusted) {
     power_cut(7);
     boot(1, 0);
     boot(3, -7 * DAY_US);
@@ -120,8 +115,7 @@ static void test_two_clocks_in_doubt_refuse_commits_until_one_is_trusted(void **
 
 // Regression: the node in doubt left 16 elections to a voter that
 // could not win them.
-static void test_a_node_in_doubt_campaigns_if_its_log_is_needed(void **state) {
-    (void)state;
+TEST(test_a_node_in_doubt_campaigns_if_its_log_is_needed) {
     fleet->nodes[1].side = 1;
     fleet_run(fleet, SETTLE_MS);
     assert_int_equal(fleet_put(fleet, 3, KEY, 2), STATUS_OK);
@@ -136,8 +130,7 @@ static void test_a_node_in_doubt_campaigns_if_its_log_is_needed(void **state) {
 }
 
 // Node 4 was to replace node 2, so two correct clocks are a Raft quorum but not a majority.
-static void test_nodes_that_are_all_in_doubt_elect_leaders(void **state) {
-    (void)state;
+TEST(test_nodes_that_are_all_in_doubt_elect_leaders) {
     assert_int_equal(fleet_join(fleet, 1), 4);
     fleet_run(fleet, 2000);
     power_cut(1);
@@ -150,8 +143,7 @@ static void test_nodes_that_are_all_in_doubt_elect_leaders(void **state) {
     assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
 }
 
-static void test_clocks_that_disagree_take_the_median_after_an_outage(void **state) {
-    (void)state;
+TEST(test_clocks_that_disagree_take_the_median_after_an_outage) {
     power_cut(7);
     boot(1, -DAY_US);
     boot(2, 0);
@@ -164,8 +156,7 @@ static void test_clocks_that_disagree_take_the_median_after_an_outage(void **sta
     }
 }
 
-static void test_a_sole_founder_waits_for_the_nodes_that_joined(void **state) {
-    (void)state;
+TEST_WITH(test_a_sole_founder_waits_for_the_nodes_that_joined, NULL, teardown) {
     fleet = fleet_create(1);
     fleet->nodes[1].flushes = false;  // only its log knows of the other node
     assert_int_equal(fleet_join(fleet, 1), 2);
@@ -176,8 +167,7 @@ static void test_a_sole_founder_waits_for_the_nodes_that_joined(void **state) {
     assert_true_time(1);
 }
 
-static void test_idleness_does_not_look_like_downtime(void **state) {
-    (void)state;
+TEST(test_idleness_does_not_look_like_downtime) {
     assert_int_equal(fleet_join(fleet, 1), 4);
     fleet_run(fleet, 1000);
     fleet->nodes[4].side = 1;
@@ -188,8 +178,7 @@ static void test_idleness_does_not_look_like_downtime(void **state) {
     assert_false(node_core_clock_status(core(4)).in_doubt);
 }
 
-static void test_a_lagging_node_does_not_call_old_data_fresh(void **state) {
-    (void)state;
+TEST(test_a_lagging_node_does_not_call_old_data_fresh) {
     const struct command_snapshot any = {.consistency = COMMAND_ANY};
     const struct command_snapshot bounded = {.consistency = COMMAND_BOUNDED,
                                              .staleness_us = DAY_US};
@@ -205,8 +194,7 @@ static void test_a_lagging_node_does_not_call_old_data_fresh(void **state) {
     assert_int_equal(fleet_get_at(fleet, 1, KEY, bounded), UINT64_MAX);
 }
 
-static void test_a_mark_from_the_future_is_neither_adopted_nor_lowered(void **state) {
-    (void)state;
+TEST(test_a_mark_from_the_future_is_neither_adopted_nor_lowered) {
     fleet_stop(fleet, 3);
     const struct hlc_ts future = hlc_add_us(fleet->nodes[3].mark, 2 * DAY_US);
     fleet->nodes[3].mark = future;
@@ -218,8 +206,7 @@ static void test_a_mark_from_the_future_is_neither_adopted_nor_lowered(void **st
 }
 
 // Regression (seed 131060): each boot started at its mark, 0.8 s ahead of the cluster's HLC.
-static void test_a_crash_loop_does_not_push_timestamps_ahead(void **state) {
-    (void)state;
+TEST(test_a_crash_loop_does_not_push_timestamps_ahead) {
     for (uint64_t i = 0; i < 60; i++) {
         fleet_stop(fleet, 3);
         boot(3, 0);
@@ -231,8 +218,7 @@ static void test_a_crash_loop_does_not_push_timestamps_ahead(void **state) {
                     fleet_true_time_us(fleet) + 3 * SECOND_US);
 }
 
-static void test_a_wiped_machine_has_one_clock(void **state) {
-    (void)state;
+TEST(test_a_wiped_machine_has_one_clock) {
     for (uint32_t node = 3; node < 5; node++) {
         fleet->machines[node + 1] = 3;
         fleet_stop(fleet, node);
@@ -251,8 +237,7 @@ static const struct hlc_skew_verdict *verdict_of(uint32_t node) {
     return &node_core_skew(core(node))->verdict;
 }
 
-static void test_a_machine_that_rejoins_at_once_never_votes_twice(void **state) {
-    (void)state;
+TEST(test_a_machine_that_rejoins_at_once_never_votes_twice) {
     fleet_stop(fleet, 3);
     fleet->nodes[3].delay_ms = 1500;  // so that its last messages arrive after the join
     boot(3, 0);
@@ -282,8 +267,7 @@ static void join_two_days_ahead(uint32_t node) {
 }
 
 // Its three nodes were once measured together, and outvoted the other two.
-static void test_a_machine_that_rejoins_at_new_addresses_never_votes_twice(void **state) {
-    (void)state;
+TEST(test_a_machine_that_rejoins_at_new_addresses_never_votes_twice) {
     fleet_stop(fleet, 3);
     boot(3, 2 * DAY_US);
     for (uint32_t node = 3; node < 5; node++) {
@@ -295,8 +279,7 @@ static void test_a_machine_that_rejoins_at_new_addresses_never_votes_twice(void 
     assert_int_equal(verdict_of(1)->measured_count, 3);
 }
 
-static void test_three_nodes_on_one_host_do_not_outvote_two_hosts(void **state) {
-    (void)state;
+TEST(test_three_nodes_on_one_host_do_not_outvote_two_hosts) {
     fleet_stop(fleet, 3);
     boot(3, 2 * DAY_US);
     for (uint32_t node = 4; node <= 5; node++) {
@@ -315,8 +298,7 @@ static void test_three_nodes_on_one_host_do_not_outvote_two_hosts(void **state) 
     }
 }
 
-static void test_a_cluster_on_one_machine_outvotes_a_wrong_clock(void **state) {
-    (void)state;
+TEST(test_a_cluster_on_one_machine_outvotes_a_wrong_clock) {
     power_cut(0);
     for (uint32_t node = 1; node <= 3; node++) {
         fleet->hosts[node] = 9;
@@ -330,8 +312,7 @@ static void test_a_cluster_on_one_machine_outvotes_a_wrong_clock(void **state) {
 }
 
 // Nodes 4 and 10 share no shard, so only the choice of witnesses connects them.
-static void test_a_node_that_moves_to_a_new_host_becomes_a_witness(void **state) {
-    (void)state;
+TEST(test_a_node_that_moves_to_a_new_host_becomes_a_witness) {
     for (uint32_t node = 4; node <= 10; node++) {
         fleet->hosts[node] = 1;
         assert_int_equal(fleet_join(fleet, 1), node);
@@ -346,8 +327,7 @@ static void test_a_node_that_moves_to_a_new_host_becomes_a_witness(void **state)
     assert_int_equal(verdict_of(4)->agreeing_count, 4);
 }
 
-static void test_a_node_at_the_address_of_a_failed_node_has_a_clock(void **state) {
-    (void)state;
+TEST(test_a_node_at_the_address_of_a_failed_node_has_a_clock) {
     power_cut(0);
     fleet->machines[2] = 3;
     boot(1, 0);
@@ -364,8 +344,7 @@ static void test_a_node_at_the_address_of_a_failed_node_has_a_clock(void **state
     assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
 }
 
-static void test_a_voter_that_is_marked_dead_has_a_clock(void **state) {
-    (void)state;
+TEST(test_a_voter_that_is_marked_dead_has_a_clock) {
     fleet_stop(fleet, 3);
     fleet_run(fleet, 600000);
     assert_int_equal(catalog_node(fleet_catalog(fleet, 1), (struct node_id){3})->state,
@@ -386,8 +365,7 @@ static void start_on_two_hosts(int64_t wall_offset_us) {
     }
 }
 
-static void test_of_two_hosts_neither_outvotes_the_other(void **state) {
-    (void)state;
+TEST(test_of_two_hosts_neither_outvotes_the_other) {
     power_cut(0);
     start_on_two_hosts(0);
     boot(3, 0);
@@ -400,8 +378,7 @@ static void test_of_two_hosts_neither_outvotes_the_other(void **state) {
     assert_true(hlc_wall_us(fleet->nodes[1].mark) < fleet_true_time_us(fleet) + DAY_US);
 }
 
-static void test_of_two_hosts_one_continues_once_the_other_is_dead(void **state) {
-    (void)state;
+TEST(test_of_two_hosts_one_continues_once_the_other_is_dead) {
     power_cut(0);
     start_on_two_hosts(0);
     boot(3, 0);
@@ -414,8 +391,7 @@ static void test_of_two_hosts_one_continues_once_the_other_is_dead(void **state)
 }
 
 // Regression: after a step back, the time followed a fast monotonic clock through a long pause.
-static void test_unconfirmed_time_stays_near_a_steady_wall_clock(void **state) {
-    (void)state;
+TEST_WITH(test_unconfirmed_time_stays_near_a_steady_wall_clock, NULL, NULL) {
     const uint64_t hour_us = UINT64_C(3600000000), start_us = 1000 * hour_us, step_us = 1000000;
     struct hlc_time time;
     hlc_time_init(&time, 0, start_us, start_us);
@@ -424,32 +400,6 @@ static void test_unconfirmed_time_stays_near_a_steady_wall_clock(void **state) {
     assert_int_equal(time.time_us, start_us + hour_us);
 }
 
-int main(void) {
-#define CLOCK_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_unconfirmed_time_stays_near_a_steady_wall_clock),
-        CLOCK_TEST(test_a_clock_that_is_ahead_at_boot_reaches_no_timestamp),
-        CLOCK_TEST(test_the_confirmed_one_of_two_nodes_leads),
-        CLOCK_TEST(test_two_clocks_in_doubt_refuse_commits_until_one_is_trusted),
-        CLOCK_TEST(test_a_node_in_doubt_campaigns_if_its_log_is_needed),
-        CLOCK_TEST(test_nodes_that_are_all_in_doubt_elect_leaders),
-        CLOCK_TEST(test_clocks_that_disagree_take_the_median_after_an_outage),
-        cmocka_unit_test_teardown(test_a_sole_founder_waits_for_the_nodes_that_joined, teardown),
-        CLOCK_TEST(test_a_wiped_machine_has_one_clock),
-        CLOCK_TEST(test_a_machine_that_rejoins_at_once_never_votes_twice),
-        CLOCK_TEST(test_a_machine_that_rejoins_at_new_addresses_never_votes_twice),
-        CLOCK_TEST(test_three_nodes_on_one_host_do_not_outvote_two_hosts),
-        CLOCK_TEST(test_a_cluster_on_one_machine_outvotes_a_wrong_clock),
-        CLOCK_TEST(test_a_node_that_moves_to_a_new_host_becomes_a_witness),
-        CLOCK_TEST(test_a_node_at_the_address_of_a_failed_node_has_a_clock),
-        CLOCK_TEST(test_a_voter_that_is_marked_dead_has_a_clock),
-        CLOCK_TEST(test_of_two_hosts_neither_outvotes_the_other),
-        CLOCK_TEST(test_of_two_hosts_one_continues_once_the_other_is_dead),
-        CLOCK_TEST(test_a_crash_loop_does_not_push_timestamps_ahead),
-        CLOCK_TEST(test_idleness_does_not_look_like_downtime),
-        CLOCK_TEST(test_a_lagging_node_does_not_call_old_data_fresh),
-        CLOCK_TEST(test_a_mark_from_the_future_is_neither_adopted_nor_lowered),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,16 +6,12 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "storage/engine/engine_fault.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/fleet_recovery.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define KEY SLICE_LITERAL("\0\0\0\1key")
 enum { SHARD = CATALOG_FIRST_DATA_SHARD, SETTLE_MS = 4000 };
@@ -35,6 +31,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(NULL, teardown);
+
 static struct replica_frontiers frontiers(uint32_t node) {
     struct replica_frontiers f;
     replica_frontiers(fleet_replica(fleet, node, SHARD), &f);
@@ -50,8 +48,7 @@ static void restart(uint32_t node) {
     fleet_start(fleet, node);
 }
 
-static void test_flushed_entries_are_repaired_on_all_nodes_at_once(void **state) {
-    (void)state;
+TEST(test_flushed_entries_are_repaired_on_all_nodes_at_once) {
     create(3);
     for (uint32_t node = 1; node <= 3; node++) {
         corrupt(node, frontiers(node).last);
@@ -82,8 +79,7 @@ static void corrupt_last_entry(struct node_core_config *config) {
 }
 
 // Regression: opening a replica read its last entry again, and gave up.
-static void test_a_replica_opens_if_an_entry_goes_bad_after_recovery(void **state) {
-    (void)state;
+TEST(test_a_replica_opens_if_an_entry_goes_bad_after_recovery) {
     create(1);
     fleet->configure = corrupt_last_entry;
     restart(1);
@@ -91,8 +87,7 @@ static void test_a_replica_opens_if_an_entry_goes_bad_after_recovery(void **stat
     assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
 }
 
-static void test_a_leader_sends_a_snapshot_in_place_of_a_corrupt_entry(void **state) {
-    (void)state;
+TEST(test_a_leader_sends_a_snapshot_in_place_of_a_corrupt_entry) {
     create(3);
     fleet_stop(fleet, 3);
     fleet_run(fleet, SETTLE_MS);
@@ -110,8 +105,7 @@ static void test_a_leader_sends_a_snapshot_in_place_of_a_corrupt_entry(void **st
     assert_int_equal(fleet_get(fleet, 3, KEY), 2);
 }
 
-static void test_a_running_node_repairs_an_entry_only_after_its_flush(void **state) {
-    (void)state;
+TEST(test_a_running_node_repairs_an_entry_only_after_its_flush) {
     create(1);
     struct fleet_node *node = &fleet->nodes[1];
     node->flushes = false;
@@ -139,8 +133,7 @@ static void test_a_running_node_repairs_an_entry_only_after_its_flush(void **sta
 }
 
 // Regression: the replica stayed closed, and the node still called itself healthy.
-static void test_a_replica_that_cannot_open_makes_its_node_unhealthy(void **state) {
-    (void)state;
+TEST(test_a_replica_that_cannot_open_makes_its_node_unhealthy) {
     create(3);
     fleet_stop(fleet, 3);
     const uint8_t hard_state[9] = {[7] = SHARD, 1};
@@ -183,8 +176,7 @@ static void report_corruption(uint32_t node) {
     engine->ops = original;
 }
 
-static void test_a_node_with_a_corrupt_data_store_reports_it_and_stops_leading(void **state) {
-    (void)state;
+TEST(test_a_node_with_a_corrupt_data_store_reports_it_and_stops_leading) {
     create(3);
     uint64_t term = 0;
     const struct node_id leader = replica_leader(fleet_replica(fleet, 1, SHARD), &term);
@@ -196,8 +188,7 @@ static void test_a_node_with_a_corrupt_data_store_reports_it_and_stops_leading(v
     assert_int_equal(fleet_get(fleet, leader.v, KEY), 1);
 }
 
-static void test_a_data_store_is_kept_while_a_quorum_needs_it(void **state) {
-    (void)state;
+TEST(test_a_data_store_is_kept_while_a_quorum_needs_it) {
     create(3);
     struct node_core *core = fleet->nodes[1].core;
     assert_null(node_data_repair_obstacle(core));
@@ -221,8 +212,7 @@ static uint64_t counting_clock(void *ctx) {
 }
 
 // Regression: idle nodes checked the health of each peer twice per shard, twice a second.
-static void test_the_redundancy_check_looks_at_each_peer_once(void **state) {
-    (void)state;
+TEST(test_the_redundancy_check_looks_at_each_peer_once) {
     create(3);
     assert_int_equal(fleet_keyspace(fleet, "many", 32), STATUS_OK);
     fleet_run(fleet, SETTLE_MS);
@@ -232,8 +222,7 @@ static void test_the_redundancy_check_looks_at_each_peer_once(void **state) {
 }
 
 // Node 1 and node 3 have acknowledged a write that node 2 lacks.
-static void test_a_rebuilt_data_store_forgets_no_acknowledged_entry(void **state) {
-    (void)state;
+TEST(test_a_rebuilt_data_store_forgets_no_acknowledged_entry) {
     create(3);
     fleet_stop(fleet, 2);
     fleet_run(fleet, SETTLE_MS);
@@ -273,16 +262,14 @@ static void corrupt_row(uint32_t node) {
     assert_true(sim_engine_corrupt_random(fleet->nodes[node].data_engine, ENGINE_VERSION, &prng));
 }
 
-static void test_a_read_finds_the_intact_block_among_corrupt_nodes(void **state) {
-    (void)state;
+TEST(test_a_read_finds_the_intact_block_among_corrupt_nodes) {
     const uint32_t leader = create_corrupt();
     corrupt_row(leader);
     corrupt_row(leader % 3 + 1);
     assert_int_equal(fleet_get(fleet, leader, KEY), 1);
 }
 
-static void test_a_snapshot_comes_from_the_node_that_can_read_it(void **state) {
-    (void)state;
+TEST(test_a_snapshot_comes_from_the_node_that_can_read_it) {
     const uint32_t leader = create_corrupt();
     corrupt_row(leader);
     fleet_replace_data(fleet, leader % 3 + 1);
@@ -290,8 +277,7 @@ static void test_a_snapshot_comes_from_the_node_that_can_read_it(void **state) {
     assert_true(node_data_repair_is_done(fleet->nodes[leader % 3 + 1].core));
 }
 
-static void test_an_unreadable_snapshot_is_retried_with_backoff(void **state) {
-    (void)state;
+TEST(test_an_unreadable_snapshot_is_retried_with_backoff) {
     (void)create_corrupt();
     corrupt_row(1);
     corrupt_row(2);
@@ -310,8 +296,7 @@ static enum status plan_recovery(struct err *err) {
     return st;
 }
 
-static void test_no_recovery_abandons_a_quarantined_shard(void **state) {
-    (void)state;
+TEST(test_no_recovery_abandons_a_quarantined_shard) {
     struct err err = {0};
     create(3);
     fleet_replace_data(fleet, 3);
@@ -333,8 +318,7 @@ static enum status rebuild(struct raftlog *log) {
     return node_log_rebuild(&order, log, NULL);
 }
 
-static void test_a_single_node_rebuilds_its_log(void **state) {
-    (void)state;
+TEST(test_a_single_node_rebuilds_its_log) {
     create(1);
     struct fleet_node *node = &fleet->nodes[1];
     const struct log_store *log = raftlog_store(node->log);
@@ -348,36 +332,11 @@ static void test_a_single_node_rebuilds_its_log(void **state) {
     assert_int_equal(fleet_keyspace(fleet, "u", 1), STATUS_OK);
 }
 
-static void test_a_node_with_peers_may_not_rebuild_its_log(void **state) {
-    (void)state;
+TEST(test_a_node_with_peers_may_not_rebuild_its_log) {
     create(3);
     assert_int_equal(rebuild(NULL), STATUS_FAILED_PRECONDITION);
 }
 
-int main(void) {
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_flushed_entries_are_repaired_on_all_nodes_at_once, teardown),
-        cmocka_unit_test_teardown(test_a_replica_opens_if_an_entry_goes_bad_after_recovery,
-                                  teardown),
-        cmocka_unit_test_teardown(test_a_leader_sends_a_snapshot_in_place_of_a_corrupt_entry,
-                                  teardown),
-        cmocka_unit_test_teardown(test_a_running_node_repairs_an_entry_only_after_its_flush,
-                                  teardown),
-        cmocka_unit_test_teardown(test_a_replica_that_cannot_open_makes_its_node_unhealthy,
-                                  teardown),
-        cmocka_unit_test_teardown(
-            test_a_node_with_a_corrupt_data_store_reports_it_and_stops_leading, teardown),
-        cmocka_unit_test_teardown(test_a_data_store_is_kept_while_a_quorum_needs_it, teardown),
-        cmocka_unit_test_teardown(test_a_rebuilt_data_store_forgets_no_acknowledged_entry,
-                                  teardown),
-        cmocka_unit_test_teardown(test_a_read_finds_the_intact_block_among_corrupt_nodes, teardown),
-        cmocka_unit_test_teardown(test_a_snapshot_comes_from_the_node_that_can_read_it, teardown),
-        cmocka_unit_test_teardown(test_an_unreadable_snapshot_is_retried_with_backoff, teardown),
-        cmocka_unit_test_teardown(test_no_recovery_abandons_a_quarantined_shard, teardown),
-        cmocka_unit_test_teardown(test_the_redundancy_check_looks_at_each_peer_once, teardown),
-        cmocka_unit_test_teardown(test_a_single_node_rebuilds_its_log, teardown),
-        cmocka_unit_test_teardown(test_a_node_with_peers_may_not_rebuild_its_log, teardown),
-    };
-    return cmocka_run_group_tests_name("corruption", tests, NULL, NULL);
 }

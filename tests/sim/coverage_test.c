@@ -1,12 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The pair check fails a swarm for any one pair that never met.
+#include "tests/lib/test.h"
 #include "tests/sim/runner.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 // Adds a run in which everything happened but one row of the table.
 static void add_without(struct sim_totals *totals, uint32_t row) {
@@ -24,8 +19,7 @@ static void add_without(struct sim_totals *totals, uint32_t row) {
 }
 
 // Goal: two things that both happened, but never in one run, are a missing pair.
-static void test_coverage_finds_each_missing_pair(void **state) {
-    (void)state;
+TEST(test_coverage_finds_each_missing_pair) {
     for (uint32_t feature = 0; feature < SIM_FEATURE_COUNT; feature++) {
         for (uint32_t other = feature + 1; other < SIM_COVERAGE_ROWS; other++) {
             struct sim_totals totals = {0};
@@ -36,16 +30,14 @@ static void test_coverage_finds_each_missing_pair(void **state) {
     }
 }
 
-static void test_coverage_finds_a_missing_milestone(void **state) {
-    (void)state;
+TEST(test_coverage_finds_a_missing_milestone) {
     struct sim_totals totals = {0};
     add_without(&totals, SIM_COVERAGE_ROWS + SIM_MILESTONE_RESTORE);
     assert_int_equal(sim_coverage_missing(&totals.coverage), 1);
 }
 
 // Goal: a missing pair counts as a failure where pairs are required, and only there.
-static void test_coverage_missing_pair_fails_the_swarm(void **state) {
-    (void)state;
+TEST(test_coverage_missing_pair_fails_the_swarm) {
     struct sim_totals totals = {0};
     add_without(&totals, SIM_FEATURE_GC);
     add_without(&totals, SIM_FEATURE_COUNT + SIM_FAULT_CLOCK_BOOT);
@@ -59,8 +51,7 @@ static void test_coverage_missing_pair_fails_the_swarm(void **state) {
 }
 
 // Goal: what a plan allows but the run never gets to is not counted.
-static void test_coverage_counts_only_what_happened(void **state) {
-    (void)state;
+TEST(test_coverage_counts_only_what_happened) {
     struct sim_plan plan;
     struct sim_run_report report;
     sim_plan_draw(&plan, SIM_PLAN_CURRENT, 1, 0);
@@ -75,14 +66,4 @@ static void test_coverage_counts_only_what_happened(void **state) {
     assert_true(report.result.seen.faults[SIM_FAULT_PAUSE]);
     assert_false(report.result.seen.faults[SIM_FAULT_WIPE]);
     assert_false(report.result.seen.features[SIM_FEATURE_SPLITS]);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_coverage_finds_each_missing_pair),
-        cmocka_unit_test(test_coverage_finds_a_missing_milestone),
-        cmocka_unit_test(test_coverage_missing_pair_fails_the_swarm),
-        cmocka_unit_test(test_coverage_counts_only_what_happened),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

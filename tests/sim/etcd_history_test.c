@@ -9,17 +9,14 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/etcd_lease_fixture.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { SEEDS = 16, CLIENTS = 9, WATCHERS = 3, RUN_MS = 40 * SECOND, KEYS = 12, RECENT_LEASES = 4 };
 
@@ -471,8 +468,7 @@ static void run_seed(uint64_t seed) {
     mem_free(run);
 }
 
-static void test_random_histories_replay(void **state) {
-    (void)state;
+TEST(test_random_histories_replay) {
     char *text = getenv("ETCD_SEEDS");
     const uint64_t first = text != NULL ? strtoull(text, &text, 10) : 1;
     const uint64_t count = text != NULL && *text == ':' ? strtoull(text + 1, NULL, 10) : SEEDS;
@@ -487,8 +483,6 @@ static void test_random_histories_replay(void **state) {
                                   totals.splits > 0 && totals.merges > 0));
 }
 
-int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_random_histories_replay)};
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,17 +2,13 @@
 // The KV service under races, faults and large ranges. tests/cluster/etcd/differential_test.py
 // covers what each field means.
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/etcd_fixture.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 
-#include <cmocka.h>
-
-#define CASE(name)   cmocka_unit_test_setup_teardown(name, etcd_setup, etcd_teardown)
 #define OPS(...)     ((Etcdpb__RequestOp *[]){__VA_ARGS__, NULL})
 #define TARGET(name) ETCDPB__COMPARE__COMPARE_TARGET__##name
 
@@ -127,8 +123,9 @@ static uint64_t router_calls(uint32_t node) {
 
 // --- Transactions ---
 
-static void test_compare_and_swap(void **state) {
-    (void)state;
+TEST_FIXTURE(etcd_setup, etcd_teardown);
+
+TEST(test_compare_and_swap) {
     const int64_t first = put(2, "a", "1", 0);
     const ProtobufCMessage *swap =
         txn_of(equals("a", "", TARGET(MOD), first), OPS(op_put("a")), op_range("a", ""));
@@ -149,8 +146,7 @@ static void test_compare_and_swap(void **state) {
     assert_non_null(get(2, "b"));
 }
 
-static void test_a_range_sees_only_earlier_writes(void **state) {
-    (void)state;
+TEST(test_a_range_sees_only_earlier_writes) {
     put(1, "a", "", 0);
     put(1, "q", "", 0);
     const Etcdpb__TxnResponse *txn =
@@ -179,8 +175,7 @@ static bool race(const ProtobufCMessage *txn, uint32_t delay, Etcdpb__TxnRespons
     return revision <= (*out)->header->revision;
 }
 
-static void test_a_txn_acts_at_its_revision(void **state) {
-    (void)state;
+TEST(test_a_txn_acts_at_its_revision) {
     uint32_t late_count = 0;
     fleet->nodes[3].delay_ms = 2 * FLEET_STEP_MS;
     for (uint32_t delay = 0; delay < RACE_STEPS; delay++) {
@@ -197,8 +192,7 @@ static void test_a_txn_acts_at_its_revision(void **state) {
 }
 
 // Blind writes arrive in every step, so only a claim lets the comparison stay valid.
-static void test_a_txn_passes_a_stream_of_writes(void **state) {
-    (void)state;
+TEST(test_a_txn_passes_a_stream_of_writes) {
     enum { WRITES_MAX = 400 };
     static struct request writes[WRITES_MAX];
     const char *const ends[] = {"", "k"};
@@ -220,8 +214,7 @@ static void test_a_txn_passes_a_stream_of_writes(void **state) {
     }
 }
 
-static void test_contenders_each_apply_once(void **state) {
-    (void)state;
+TEST(test_contenders_each_apply_once) {
     enum { COUNT = 60 };
     static struct request requests[COUNT];
     Etcdpb__RequestOp *touch = op_put("j");
@@ -245,8 +238,7 @@ static bool has_row(struct slice key) {
     return fleet->answer.data[0] != 0;
 }
 
-static void test_a_put_needs_and_indexes_its_lease(void **state) {
-    (void)state;
+TEST(test_a_put_needs_and_indexes_its_lease) {
     uint8_t bytes[ETCD_LEASE_KEY_SIZE + 1];
     Etcdpb__PutRequest *message = op_put("a")->request_put;
     message->lease = 7;
@@ -270,8 +262,7 @@ static bool permits_only_a(void *ctx, enum etcd_access access, struct slice star
            slice_equal(shard_user_key(start), SLICE_LITERAL("a"));
 }
 
-static void test_every_step_needs_permission(void **state) {
-    (void)state;
+TEST(test_every_step_needs_permission) {
     const struct etcd_error *denied = &etcd_error_permission_denied;
     request_caller.permits = permits_only_a;
     const int64_t revision = put(1, "a", "", 0);
@@ -286,8 +277,7 @@ static void test_every_step_needs_permission(void **state) {
 
 // --- Faults ---
 
-static void test_a_write_survives_a_crash_once(void **state) {
-    (void)state;
+TEST(test_a_write_survives_a_crash_once) {
     for (uint32_t delay = 0; delay < RACE_STEPS; delay++) {
         struct request request;
         lead(RIGHT, 2);
@@ -304,8 +294,7 @@ static void test_a_write_survives_a_crash_once(void **state) {
     }
 }
 
-static void test_an_unknown_outcome_is_a_timeout(void **state) {
-    (void)state;
+TEST(test_an_unknown_outcome_is_a_timeout) {
     uint32_t applied_count = 0;
     request_caller.needs_leader = true;
     for (uint32_t delay = 0; delay < RACE_STEPS; delay++) {
@@ -329,8 +318,7 @@ static void allow_few_calls(struct node_core_config *config) {
     config->calls_max = 16;
 }
 
-static void test_writes_wait_out_an_overload(void **state) {
-    (void)state;
+TEST(test_writes_wait_out_an_overload) {
     enum { COUNT = 100 };
     static struct request requests[COUNT];
     fleet->configure = allow_few_calls;
@@ -353,8 +341,7 @@ static void ignore_result(struct etcd_op *op) {
     (void)op;
 }
 
-static void test_an_interrupted_commit_applies_once(void **state) {
-    (void)state;
+TEST(test_an_interrupted_commit_applies_once) {
     uint8_t key[16];
     const struct command_mutation write = {
         COMMAND_PUT, .key = shard_full_key(keyspace, SLICE_LITERAL("j"), key)};
@@ -378,8 +365,7 @@ static void test_an_interrupted_commit_applies_once(void **state) {
     assert_true(resent_count > 0);
 }
 
-static void test_cancellation_at_every_step(void **state) {
-    (void)state;
+TEST(test_cancellation_at_every_step) {
     const ProtobufCMessage *txn =
         txn_of(equals("j", "", TARGET(LEASE), 0), OPS(op_put("j"), op_range("a", "z")), NULL);
     for (uint32_t delay = 0; delay < 3 * RACE_STEPS; delay++) {
@@ -397,8 +383,7 @@ static void test_cancellation_at_every_step(void **state) {
     }
 }
 
-static void test_only_serializable_reads_work_without_a_quorum(void **state) {
-    (void)state;
+TEST(test_only_serializable_reads_work_without_a_quorum) {
     put(1, "a", "", 0);
     put(1, "j", "", 0);
     fleet_run(fleet, SECOND);
@@ -443,8 +428,7 @@ static Etcdpb__RangeResponse *list_slowly(uint32_t node, const Etcdpb__RangeRequ
     return request.response;
 }
 
-static void test_a_slow_serializable_read_keeps_its_snapshot(void **state) {
-    (void)state;
+TEST(test_a_slow_serializable_read_keeps_its_snapshot) {
     fill('a', 10500);
     put_after_a_pause(1, "b");
     Etcdpb__RangeRequest *range = serializable("a", "z");
@@ -452,8 +436,7 @@ static void test_a_slow_serializable_read_keeps_its_snapshot(void **state) {
     assert_int_equal(list_slowly(1, range)->count, 10503);
 }
 
-static void test_an_acknowledged_revision_is_not_in_the_future(void **state) {
-    (void)state;
+TEST(test_an_acknowledged_revision_is_not_in_the_future) {
     Etcdpb__RangeRequest *range = serializable("a", "z");
     put_after_a_pause(2, "a");
     fleet->nodes[2].deaf_to_shard = THIRD;
@@ -465,8 +448,7 @@ static void test_an_acknowledged_revision_is_not_in_the_future(void **state) {
     request_fails(2, etcd_kv_range, &range->base, &etcd_error_future_revision);
 }
 
-static void test_a_serializable_read_survives_losing_the_quorum_after_its_floor(void **state) {
-    (void)state;
+TEST(test_a_serializable_read_survives_losing_the_quorum_after_its_floor) {
     struct request request;
     put(1, "a", "", 0);
     fleet_run(fleet, 3 * SECOND);
@@ -486,8 +468,7 @@ static void test_a_serializable_read_survives_losing_the_quorum_after_its_floor(
 
 // --- Revisions ---
 
-static void test_compaction_only_advances(void **state) {
-    (void)state;
+TEST(test_compaction_only_advances) {
     Etcdpb__RangeRequest *range = op_range("a", "")->request_range;
     range->revision = put(1, "a", "1", 0);
     const int64_t second = put(1, "a", "2", 0);
@@ -503,8 +484,7 @@ static void test_compaction_only_advances(void **state) {
     request_fails(2, etcd_kv_range, &range->base, &etcd_error_future_revision);
 }
 
-static void test_a_rename_compacts(void **state) {
-    (void)state;
+TEST(test_a_rename_compacts) {
     Etcdpb__RangeRequest *range = op_range("a", "")->request_range;
     range->revision = put(1, "a", "", 0);
     fleet_run(fleet, SECOND);
@@ -516,8 +496,7 @@ static void test_a_rename_compacts(void **state) {
 }
 
 // The restore ends after the call's floor, while its read is on the way to the leader.
-static void test_a_read_outlasts_a_restore(void **state) {
-    (void)state;
+TEST(test_a_read_outlasts_a_restore) {
     struct request request;
     uint8_t key[16];
     fleet->nodes[3].deaf_to_shard = LEFT;
@@ -564,8 +543,7 @@ static uint64_t page_through(Etcdpb__RangeRequest range, uint32_t gateway_count)
     return gateway_stats(gateway).reads_many - before;
 }
 
-static void test_pages_are_counted_once(void **state) {
-    (void)state;
+TEST(test_pages_are_counted_once) {
     fill('a', 500);
     fill('i', 500);
     fill('q', 500);
@@ -581,8 +559,7 @@ static void test_pages_are_counted_once(void **state) {
     assert_int_equal(page_after(2, first, range)->count, 1501 - range.limit);
 }
 
-static void test_a_long_scan_yields(void **state) {
-    (void)state;
+TEST(test_a_long_scan_yields) {
     struct request request;
     fill('a', 5000);
     request_start(&request, 1, etcd_kv_range, &op_range("a", "b")->request_range->base);
@@ -599,8 +576,7 @@ static uint32_t steps_of(struct request *request, const Etcdpb__RangeRequest *ra
     return steps;
 }
 
-static void test_a_long_sort_yields(void **state) {
-    (void)state;
+TEST(test_a_long_sort_yields) {
     struct request request;
     fill('a', 5000);
     Etcdpb__RangeRequest range = *op_range("a", "b")->request_range;
@@ -624,8 +600,7 @@ static void test_a_long_sort_yields(void **state) {
     }
 }
 
-static void test_a_large_delete_has_one_revision(void **state) {
-    (void)state;
+TEST(test_a_large_delete_has_one_revision) {
     fill('a', 10500);
     fill('q', 500);
     put(1, "z", "", 0);
@@ -645,8 +620,7 @@ static void test_a_large_delete_has_one_revision(void **state) {
 
 // Node 1 leads the first shard, and its lease outlasts the start of the partition. After a pause of
 // its machine, it would be wrong about that.
-static void test_only_serializable_reads_trust_a_lease(void **state) {
-    (void)state;
+TEST(test_only_serializable_reads_trust_a_lease) {
     struct request linearizable;
     struct request txn;
     struct request serializable;
@@ -666,8 +640,7 @@ static void test_only_serializable_reads_trust_a_lease(void **state) {
 }
 
 // The first shard's leader keeps its lease for a while, but no quorum confirms it.
-static void test_a_write_to_another_shard_trusts_no_lease(void **state) {
-    (void)state;
+TEST(test_a_write_to_another_shard_trusts_no_lease) {
     struct request request;
     put(1, "a", "", 0);
     put(2, "j", "", 0);
@@ -679,8 +652,7 @@ static void test_a_write_to_another_shard_trusts_no_lease(void **state) {
     assert_non_null(request_wait(&request));
 }
 
-static void test_responses_fit_in_memory(void **state) {
-    (void)state;
+TEST(test_responses_fit_in_memory) {
     fill('a', 5000);
     etcds[1]->memory.capacity = 400 << 10;
     Etcdpb__RequestOp *op = op_range("a", "b");
@@ -693,8 +665,7 @@ static void test_responses_fit_in_memory(void **state) {
 }
 
 // Kubernetes asks for 10,000 objects at a time, whatever their size.
-static void test_a_page_ends_where_memory_does(void **state) {
-    (void)state;
+TEST(test_a_page_ends_where_memory_does) {
     fill('a', 5000);
     etcds[1]->memory.capacity = 400 << 10;
     Etcdpb__RangeRequest range = *op_range("a", "b")->request_range;
@@ -712,8 +683,7 @@ static void test_a_page_ends_where_memory_does(void **state) {
     }
 }
 
-static void test_large_lists_take_turns(void **state) {
-    (void)state;
+TEST(test_large_lists_take_turns) {
     enum { COUNT = 12, OTHER_OWNER = 7 };
     static struct request requests[COUNT];
     struct fair_pool *pool = &etcds[2]->memory;
@@ -740,8 +710,7 @@ static void test_large_lists_take_turns(void **state) {
     assert_int_equal(etcds[2]->waiting_size, 0);
 }
 
-static void test_a_reservation_does_not_block_its_own_read(void **state) {
-    (void)state;
+TEST(test_a_reservation_does_not_block_its_own_read) {
     enum { OTHER_OWNER = 7 };
     static char value[124 << 10];
     static struct request request;
@@ -760,38 +729,6 @@ static void test_a_reservation_does_not_block_its_own_read(void **state) {
     assert_string_equal(request.text, "");
 }
 
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        CASE(test_compare_and_swap),
-        CASE(test_a_range_sees_only_earlier_writes),
-        CASE(test_a_txn_acts_at_its_revision),
-        CASE(test_a_txn_passes_a_stream_of_writes),
-        CASE(test_contenders_each_apply_once),
-        CASE(test_a_put_needs_and_indexes_its_lease),
-        CASE(test_every_step_needs_permission),
-        CASE(test_a_write_survives_a_crash_once),
-        CASE(test_an_unknown_outcome_is_a_timeout),
-        CASE(test_writes_wait_out_an_overload),
-        CASE(test_an_interrupted_commit_applies_once),
-        CASE(test_cancellation_at_every_step),
-        CASE(test_only_serializable_reads_work_without_a_quorum),
-        CASE(test_a_slow_serializable_read_keeps_its_snapshot),
-        CASE(test_an_acknowledged_revision_is_not_in_the_future),
-        CASE(test_a_serializable_read_survives_losing_the_quorum_after_its_floor),
-        CASE(test_compaction_only_advances),
-        CASE(test_a_rename_compacts),
-        CASE(test_a_read_outlasts_a_restore),
-        CASE(test_pages_are_counted_once),
-        CASE(test_a_long_scan_yields),
-        CASE(test_a_long_sort_yields),
-        CASE(test_a_large_delete_has_one_revision),
-        CASE(test_only_serializable_reads_trust_a_lease),
-        CASE(test_a_write_to_another_shard_trusts_no_lease),
-        CASE(test_responses_fit_in_memory),
-        CASE(test_a_page_ends_where_memory_does),
-        CASE(test_large_lists_take_turns),
-        CASE(test_a_reservation_does_not_block_its_own_read),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,7 +18,6 @@
 #define KEEP_ALIVE(lease) MESSAGE(LeaseKeepAliveRequest, lease_keep_alive_request, .id = (lease))
 #define TIME_TO_LIVE(lease) \
     MESSAGE(LeaseTimeToLiveRequest, lease_time_to_live_request, .id = (lease), .keys = true)
-#define LEASE_TEST(name) cmocka_unit_test_setup_teardown(name, etcd_setup, lease_teardown)
 
 enum { PAUSED = 0, HOUR = 3600 };
 

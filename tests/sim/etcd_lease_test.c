@@ -1,16 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Leases on a fleet. Node 1 is the keeper, and node 3 leads the reserved keys.
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/etcd_lease_fixture.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define RESERVED "\xff\xff"
 enum { MANY_KEYS = 4900 };
@@ -63,8 +60,9 @@ static void put_many(int64_t lease, uint32_t count) {
 
 // --- Time ---
 
-static void test_a_lease_lasts_for_its_ttl_after_each_renewal(void **state) {
-    (void)state;
+TEST_FIXTURE(etcd_setup, lease_teardown);
+
+TEST(test_a_lease_lasts_for_its_ttl_after_each_renewal) {
     for (uint32_t phase = 0; phase < 4; phase++) {
         grant(1, 2);
         (void)put(1, "a", "", 1);
@@ -82,8 +80,7 @@ static void test_a_lease_lasts_for_its_ttl_after_each_renewal(void **state) {
     assert_int_equal(gateway_stats(etcds[1]->config.gateway).one_phase, commits);
 }
 
-static void test_a_clock_jump_and_a_restart_end_no_lease(void **state) {
-    (void)state;
+TEST(test_a_clock_jump_and_a_restart_end_no_lease) {
     grant(1, 600);
     for (uint32_t node = 1; node <= 3; node++) {
         stop_node(node);
@@ -94,8 +91,7 @@ static void test_a_clock_jump_and_a_restart_end_no_lease(void **state) {
     assert_in_range(time_to_live(1)->ttl, 498, 510);
 }
 
-static void test_a_stalled_keeper_does_not_catch_up(void **state) {
-    (void)state;
+TEST(test_a_stalled_keeper_does_not_catch_up) {
     pause_keeper();
     grant(1, 3);
     run_paused(SECOND);
@@ -105,8 +101,7 @@ static void test_a_stalled_keeper_does_not_catch_up(void **state) {
     assert_int_equal(time_to_live(1)->grantedttl, 3);
 }
 
-static void test_a_second_keeper_does_not_set_the_clock_back(void **state) {
-    (void)state;
+TEST(test_a_second_keeper_does_not_set_the_clock_back) {
     grant(1, HOUR);
     create_paused(1);
     pause_after(COMMAND_SCAN, RESERVED "q");
@@ -117,8 +112,7 @@ static void test_a_second_keeper_does_not_set_the_clock_back(void **state) {
     assert_true(time_to_live(1)->ttl <= ttl);
 }
 
-static void test_short_lived_keepers_end_a_lease(void **state) {
-    (void)state;
+TEST(test_short_lived_keepers_end_a_lease) {
     grant(1, 2);
     for (uint32_t i = 1; i < 20; i++) {
         lead(LEFT, 1 + i % 3);
@@ -127,8 +121,7 @@ static void test_short_lived_keepers_end_a_lease(void **state) {
     assert_int_equal(time_to_live(1)->ttl, -1);
 }
 
-static void test_an_unfinished_keyspace_keeps_its_leases(void **state) {
-    (void)state;
+TEST(test_an_unfinished_keyspace_keeps_its_leases) {
     stop_keeper();
     grant(1, 2);
     fleet_run(fleet, 5 * SECOND);
@@ -137,8 +130,7 @@ static void test_an_unfinished_keyspace_keeps_its_leases(void **state) {
     AWAIT(time_to_live(1)->ttl == -1)
 }
 
-static void test_a_delayed_renewal_keeps_the_later_deadline(void **state) {
-    (void)state;
+TEST(test_a_delayed_renewal_keeps_the_later_deadline) {
     struct test_stream stream;
     grant(1, 60);
     fleet_run(fleet, 2 * SECOND);
@@ -153,8 +145,7 @@ static void test_a_delayed_renewal_keeps_the_later_deadline(void **state) {
     assert_in_range(time_to_live(1)->ttl, 58, 59);
 }
 
-static void test_a_renewal_stops_an_expiry(void **state) {
-    (void)state;
+TEST(test_a_renewal_stops_an_expiry) {
     pause_keeper();
     grant(1, 2);
     (void)put(1, "a", "", 1);
@@ -164,8 +155,7 @@ static void test_a_renewal_stops_an_expiry(void **state) {
     assert_non_null(get(1, "a"));
 }
 
-static void test_renewals_follow_each_other_without_a_pause(void **state) {
-    (void)state;
+TEST(test_renewals_follow_each_other_without_a_pause) {
     enum { COUNT = 10 };
     for (int64_t id = 1; id <= COUNT; id++) {
         grant(id, 60);
@@ -201,8 +191,7 @@ static enum status stored_outcome(void) {
     return apply_outcome(etcds[3]->config.apply, (struct shard_id){THIRD}, sent_txn, &outcome);
 }
 
-static void test_a_renewal_stores_no_outcome_and_may_be_resent(void **state) {
-    (void)state;
+TEST(test_a_renewal_stores_no_outcome_and_may_be_resent) {
     grant(1, 60);
     fleet_run(fleet, 4 * SECOND);
     stop_keeper();
@@ -230,8 +219,7 @@ static void begin_revoke(struct request *request) {
     pause_after(COMMAND_READ, "a");
 }
 
-static void test_revocation_spares_a_detached_key(void **state) {
-    (void)state;
+TEST(test_revocation_spares_a_detached_key) {
     struct request request;
     begin_revoke(&request);
     (void)put(1, "a", "", 0);
@@ -250,8 +238,7 @@ static void seal_by_conflicts(struct request *request) {
     }
 }
 
-static void test_revocation_overcomes_constant_puts(void **state) {
-    (void)state;
+TEST(test_revocation_overcomes_constant_puts) {
     struct request request;
     seal_by_conflicts(&request);
     request_fails(1, etcd_kv_put, MESSAGE(PutRequest, put_request, .key = binary("z"), .lease = 1),
@@ -289,8 +276,7 @@ static bool was_deleted_by_ann(const char *key) {
     return command_writers_next(&r, &writer) && slice_equal(writer.user, SLICE_LITERAL("ann"));
 }
 
-static void test_the_keeper_finishes_a_revocation(void **state) {
-    (void)state;
+TEST(test_the_keeper_finishes_a_revocation) {
     struct request request;
     command_stamp_init(&request_caller.stamp, SLICE_LITERAL("ann"), SLICE_EMPTY);
     seal_large_lease(&request);
@@ -302,8 +288,7 @@ static void test_the_keeper_finishes_a_revocation(void **state) {
     assert_true(was_deleted_by_ann("k4899"));
 }
 
-static void test_a_reused_id_names_a_new_lease(void **state) {
-    (void)state;
+TEST(test_a_reused_id_names_a_new_lease) {
     struct request request;
     command_stamp_init(&request_caller.stamp, SLICE_LITERAL("ann"), SLICE_EMPTY);
     seal_large_lease(&request);
@@ -322,8 +307,7 @@ static bool permits_k(void *ctx, enum etcd_access access, struct slice start, st
     return end.size == 0 && slice_has_prefix(shard_user_key(start), SLICE_LITERAL("k"));
 }
 
-static void test_revocation_needs_permission_for_every_key(void **state) {
-    (void)state;
+TEST(test_revocation_needs_permission_for_every_key) {
     grant(1, HOUR);
     put_many(1, MANY_KEYS);
     (void)put(1, "z", "", 1);
@@ -352,8 +336,7 @@ static void put_large_values(uint8_t last) {
     }
 }
 
-static void test_values_larger_than_a_read_are_revoked(void **state) {
-    (void)state;
+TEST(test_values_larger_than_a_read_are_revoked) {
     grant(1, HOUR);
     put_large_values('c');
     revoke_lease(1);
@@ -370,8 +353,7 @@ static void expect_atomic_revocation(void) {
     assert_int_equal(reserved_count(ETCD_KEY_INDEX), 0);
 }
 
-static void test_former_keys_do_not_divide_a_revocation(void **state) {
-    (void)state;
+TEST(test_former_keys_do_not_divide_a_revocation) {
     stop_keeper();
     grant(1, HOUR);
     put_many(1, MANY_KEYS);
@@ -380,8 +362,7 @@ static void test_former_keys_do_not_divide_a_revocation(void **state) {
     assert_non_null(get(1, "k0000"));
 }
 
-static void test_a_split_index_does_not_divide_a_revocation(void **state) {
-    (void)state;
+TEST(test_a_split_index_does_not_divide_a_revocation) {
     uint8_t key[SHARD_KEY_SIZE_MAX];
     grant(1, HOUR);
     start_split(etcd_index_key(keyspace, 1, SLICE_LITERAL("k"), key), false);
@@ -389,8 +370,7 @@ static void test_a_split_index_does_not_divide_a_revocation(void **state) {
     expect_atomic_revocation();
 }
 
-static void test_the_largest_atomic_lease_has_former_keys(void **state) {
-    (void)state;
+TEST(test_the_largest_atomic_lease_has_former_keys) {
     stop_keeper();
     grant(1, HOUR);
     put_many(1, 4800);
@@ -401,15 +381,13 @@ static void test_the_largest_atomic_lease_has_former_keys(void **state) {
 }
 
 // The keys have just under 3.5 MiB, so their index rows take two scans.
-static void test_long_keys_do_not_divide_a_revocation(void **state) {
-    (void)state;
+TEST(test_long_keys_do_not_divide_a_revocation) {
     grant(1, HOUR);
     put_padded(1, 3900, 936);
     expect_atomic_revocation();
 }
 
-static void test_keys_larger_than_a_page_are_revoked(void **state) {
-    (void)state;
+TEST(test_keys_larger_than_a_page_are_revoked) {
     grant(1, HOUR);
     put_padded(1, 3800, 1000);
     assert_int_equal(time_to_live(1)->n_keys, 3800);
@@ -420,8 +398,7 @@ static void test_keys_larger_than_a_page_are_revoked(void **state) {
     assert_int_equal(left->count, 0);
 }
 
-static void test_pruning_spares_a_reattached_key(void **state) {
-    (void)state;
+TEST(test_pruning_spares_a_reattached_key) {
     pause_keeper();
     grant(1, HOUR);
     grant(2, HOUR);
@@ -437,8 +414,7 @@ static void test_pruning_spares_a_reattached_key(void **state) {
 
 // --- Many leases ---
 
-static void test_many_leases_are_renewed_together_and_expire(void **state) {
-    (void)state;
+TEST(test_many_leases_are_renewed_together_and_expire) {
     enum { COUNT = 600, AT_ONCE = 100 };
     static struct request requests[AT_ONCE];
     for (int64_t id = 1; id <= COUNT;) {
@@ -479,8 +455,7 @@ static void make_deaf_to(uint64_t shard) {
     }
 }
 
-static void test_an_unavailable_shard_does_not_stop_other_expiries(void **state) {
-    (void)state;
+TEST(test_an_unavailable_shard_does_not_stop_other_expiries) {
     for (int64_t id = 1; id <= 200; id++) {
         grant(id, 60);
         (void)put(1, (char[]){'k', (char)id, 0}, "", id);
@@ -495,8 +470,7 @@ static void test_an_unavailable_shard_does_not_stop_other_expiries(void **state)
 }
 
 // Regression: a probe that had to read in smaller batches was refused in favor of itself.
-static void test_large_values_expire_after_an_outage(void **state) {
-    (void)state;
+TEST(test_large_values_expire_after_an_outage) {
     grant(1, 20);
     put_large_values('Q');
     make_deaf_to(RIGHT);
@@ -509,8 +483,7 @@ static void test_large_values_expire_after_an_outage(void **state) {
 
 // Regression: every attempt had the same deadline, and started over. The keeper's own replica of
 // the keys is behind, so each batch takes a round trip.
-static void test_a_large_lease_expires_over_slow_links(void **state) {
-    (void)state;
+TEST(test_a_large_lease_expires_over_slow_links) {
     grant(1, 10);
     put_many(1, 4000);
     fleet->nodes[1].deaf_to_shard = RIGHT;
@@ -558,8 +531,7 @@ static void note_loss(void *ctx, enum log_level level, const char *line, size_t 
     *(bool *)ctx |= memmem(line, size, event, sizeof(event) - 1) != NULL;
 }
 
-static void test_damaged_leases_are_repaired(void **state) {
-    (void)state;
+TEST(test_damaged_leases_are_repaired) {
     const char *const losses[] = {"", "q", "n", "x", "t", "m", "mn", "mnqtx"};
     put_many(0, 600);
     for (size_t i = 0; i < sizeof(losses) / sizeof(losses[0]); i++) {
@@ -584,8 +556,7 @@ static void test_damaged_leases_are_repaired(void **state) {
     assert_non_null(get(1, "k0599"));
 }
 
-static void test_a_repair_keeps_the_revoker(void **state) {
-    (void)state;
+TEST(test_a_repair_keeps_the_revoker) {
     struct request request;
     command_stamp_init(&request_caller.stamp, SLICE_LITERAL("ann"), SLICE_EMPTY);
     stop_keeper();
@@ -597,8 +568,7 @@ static void test_a_repair_keeps_the_revoker(void **state) {
 }
 
 // Regression: a backup from before the first repair has no marker, and its copy has no recovery.
-static void test_restored_leases_are_repaired(void **state) {
-    (void)state;
+TEST(test_restored_leases_are_repaired) {
     grant(1, 12);
     (void)put(1, "z", "", 1);
     lose("mnqr");
@@ -613,38 +583,6 @@ static void test_restored_leases_are_repaired(void **state) {
     assert_null(get(1, "z"));
 }
 
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        LEASE_TEST(test_a_lease_lasts_for_its_ttl_after_each_renewal),
-        LEASE_TEST(test_a_clock_jump_and_a_restart_end_no_lease),
-        LEASE_TEST(test_a_stalled_keeper_does_not_catch_up),
-        LEASE_TEST(test_a_second_keeper_does_not_set_the_clock_back),
-        LEASE_TEST(test_short_lived_keepers_end_a_lease),
-        LEASE_TEST(test_an_unfinished_keyspace_keeps_its_leases),
-        LEASE_TEST(test_a_delayed_renewal_keeps_the_later_deadline),
-        LEASE_TEST(test_a_renewal_stops_an_expiry),
-        LEASE_TEST(test_renewals_follow_each_other_without_a_pause),
-        LEASE_TEST(test_a_renewal_stores_no_outcome_and_may_be_resent),
-        LEASE_TEST(test_revocation_spares_a_detached_key),
-        LEASE_TEST(test_revocation_overcomes_constant_puts),
-        LEASE_TEST(test_the_keeper_finishes_a_revocation),
-        LEASE_TEST(test_a_reused_id_names_a_new_lease),
-        LEASE_TEST(test_revocation_needs_permission_for_every_key),
-        LEASE_TEST(test_values_larger_than_a_read_are_revoked),
-        LEASE_TEST(test_former_keys_do_not_divide_a_revocation),
-        LEASE_TEST(test_a_split_index_does_not_divide_a_revocation),
-        LEASE_TEST(test_the_largest_atomic_lease_has_former_keys),
-        LEASE_TEST(test_long_keys_do_not_divide_a_revocation),
-        LEASE_TEST(test_keys_larger_than_a_page_are_revoked),
-        LEASE_TEST(test_pruning_spares_a_reattached_key),
-        LEASE_TEST(test_many_leases_are_renewed_together_and_expire),
-        LEASE_TEST(test_an_unavailable_shard_does_not_stop_other_expiries),
-        LEASE_TEST(test_large_values_expire_after_an_outage),
-        LEASE_TEST(test_a_large_lease_expires_over_slow_links),
-        LEASE_TEST(test_damaged_leases_are_repaired),
-        LEASE_TEST(test_a_repair_keeps_the_revoker),
-        LEASE_TEST(test_restored_leases_are_repaired),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

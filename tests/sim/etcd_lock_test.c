@@ -3,14 +3,10 @@
 // etcd.
 #include "api/etcd/core/etcd.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/etcd_lease_fixture.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 #define LOCK(id) MESSAGE(LockRequest, lock_request, .name = binary("l"), .lease = (id))
 
@@ -21,8 +17,9 @@ static void hold(void) {
     (void)request_succeeds(1, etcd_lock, LOCK(1));
 }
 
-static void test_a_waiter_without_a_lease_gets_no_lock(void **state) {
-    (void)state;
+TEST_FIXTURE(etcd_setup, lease_teardown);
+
+TEST(test_a_waiter_without_a_lease_gets_no_lock) {
     struct request waiter;
     hold();
     request_start(&waiter, 2, etcd_lock, LOCK(2));
@@ -33,8 +30,7 @@ static void test_a_waiter_without_a_lease_gets_no_lock(void **state) {
     assert_string_equal(waiter.text, "mutex: session is expired");
 }
 
-static void test_a_waiter_outlasts_an_outage(void **state) {
-    (void)state;
+TEST(test_a_waiter_outlasts_an_outage) {
     struct request waiter;
     hold();
     request_timeout_ms = 60 * SECOND;
@@ -48,8 +44,7 @@ static void test_a_waiter_outlasts_an_outage(void **state) {
     assert_non_null(request_wait(&waiter));
 }
 
-static void test_a_canceled_waiter_leaves_no_key(void **state) {
-    (void)state;
+TEST(test_a_canceled_waiter_leaves_no_key) {
     struct request waiter;
     hold();
     for (uint32_t ms = 0; ms < 150; ms += FLEET_STEP_MS) {
@@ -67,8 +62,7 @@ static void test_a_canceled_waiter_leaves_no_key(void **state) {
     waiter.call.cancel(&waiter.call);
 }
 
-static void test_a_late_withdrawal_spares_the_retry(void **state) {
-    (void)state;
+TEST(test_a_late_withdrawal_spares_the_retry) {
     struct request first;
     hold();
     request_start(&first, 2, etcd_lock, LOCK(2));
@@ -82,8 +76,7 @@ static void test_a_late_withdrawal_spares_the_retry(void **state) {
     assert_non_null(get(1, "l/2"));
 }
 
-static void test_a_late_entry_spares_the_retry(void **state) {
-    (void)state;
+TEST(test_a_late_entry_spares_the_retry) {
     struct request first;
     struct request retry;
     hold();
@@ -101,8 +94,7 @@ static void test_a_late_entry_spares_the_retry(void **state) {
     assert_non_null(get(1, "l/2"));
 }
 
-static void test_a_canceled_repeat_keeps_the_lock(void **state) {
-    (void)state;
+TEST(test_a_canceled_repeat_keeps_the_lock) {
     struct request repeat;
     hold();
     request_start(&repeat, 2, etcd_lock, LOCK(1));
@@ -116,8 +108,7 @@ static bool permits_only(void *ctx, enum etcd_access access, struct slice start,
     return access == *(enum etcd_access *)ctx;
 }
 
-static void test_a_lock_needs_both_permissions(void **state) {
-    (void)state;
+TEST(test_a_lock_needs_both_permissions) {
     const struct etcd_error denied = {ETCD_CODE_UNKNOWN, etcd_error_permission_denied.text};
     static enum etcd_access allowed;
     grant(1, HOUR);
@@ -135,8 +126,7 @@ static bool permits_l(void *ctx, enum etcd_access access, struct slice start, st
     return slice_has_prefix(shard_user_key(start), SLICE_LITERAL("l"));
 }
 
-static void test_a_foreign_lease_takes_no_key(void **state) {
-    (void)state;
+TEST(test_a_foreign_lease_takes_no_key) {
     const struct etcd_error denied = {ETCD_CODE_UNKNOWN, etcd_error_permission_denied.text};
     grant(1, HOUR);
     (void)put(1, "z", "", 1);
@@ -152,8 +142,7 @@ static void test_a_foreign_lease_takes_no_key(void **state) {
     (void)request_succeeds(1, etcd_lock, LOCK(1));
 }
 
-static void test_a_slow_observer_sees_each_value_until_a_compaction(void **state) {
-    (void)state;
+TEST(test_a_slow_observer_sees_each_value_until_a_compaction) {
     struct test_stream observer;
     hold();
     stream_open(&observer, 3, &etcd_election_observe,
@@ -179,18 +168,6 @@ static void test_a_slow_observer_sees_each_value_until_a_compaction(void **state
     stream_close(&observer);
 }
 
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        LEASE_TEST(test_a_waiter_without_a_lease_gets_no_lock),
-        LEASE_TEST(test_a_waiter_outlasts_an_outage),
-        LEASE_TEST(test_a_canceled_waiter_leaves_no_key),
-        LEASE_TEST(test_a_late_withdrawal_spares_the_retry),
-        LEASE_TEST(test_a_late_entry_spares_the_retry),
-        LEASE_TEST(test_a_canceled_repeat_keeps_the_lock),
-        LEASE_TEST(test_a_lock_needs_both_permissions),
-        LEASE_TEST(test_a_foreign_lease_takes_no_key),
-        LEASE_TEST(test_a_slow_observer_sees_each_value_until_a_compaction),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,14 +7,11 @@
 #include "dataplane/obs/log.h"
 #include "txn/fence/fence.h"
 // Last, because parameters in the other headers would shadow its globals.
+#include "tests/lib/test.h"
 #include "tests/sim/etcd_fixture.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { WATCHES_MAX = 200, KEYS_MAX = 512, KIB = 1 << 10, MIB = 1 << 20, SEEDS = 8 };
 enum { FRAGMENTS = 1, PREV_KV = 2, NOTIFY = 4 };
@@ -242,10 +239,11 @@ static int close_all(void **state) {
     return etcd_teardown(state);
 }
 
+TEST_FIXTURE(etcd_setup, close_all);
+
 // --- Events ---
 
-static void test_a_revision_is_whole_and_in_key_order(void **state) {
-    (void)state;
+TEST(test_a_revision_is_whole_and_in_key_order) {
     const struct seen *seen = watch(open_client(2), "az", 0, 0);
     (void)commit("abcdijqr", (size_t)400 * KIB, true);
     (void)commit("aekq", 0, true);
@@ -255,16 +253,14 @@ static void test_a_revision_is_whole_and_in_key_order(void **state) {
                  "abijqr");
 }
 
-static void test_a_watch_publishes_for_the_writer(void **state) {
-    (void)state;
+TEST(test_a_watch_publishes_for_the_writer) {
     const struct seen *seen = watch(open_client(3), "q", 0, 0);
     (void)commit("q", 1, false);
     expect(seen, "q");
     assert_non_null(get(2, "q"));
 }
 
-static void test_a_native_watch_starts_at_a_floor(void **state) {
-    (void)state;
+TEST(test_a_native_watch_starts_at_a_floor) {
     static bool is_awake;
     const int64_t revision = write_keys("a");
     (void)commit("q", 1, false);
@@ -279,8 +275,7 @@ static void test_a_native_watch_starts_at_a_floor(void **state) {
 }
 
 // Time is counted in messages here: each takes one step.
-static void test_an_event_waits_for_no_timer(void **state) {
-    (void)state;
+TEST(test_an_event_waits_for_no_timer) {
     const struct seen *seen = watch(open_client(2), "az", 0, 0);
     fleet->nodes[1].wall_offset_us = 100000;
     fleet_run(fleet, 2 * SECOND);
@@ -290,8 +285,7 @@ static void test_an_event_waits_for_no_timer(void **state) {
     assert_string_equal(seen->keys, "a");
 }
 
-static void test_watches_start_in_the_past_and_the_future(void **state) {
-    (void)state;
+TEST(test_watches_start_in_the_past_and_the_future) {
     struct client *client = open_client(2);
     const struct seen *live = watch(client, "az", 0, 0);
     (void)write_keys("a");
@@ -314,8 +308,7 @@ static bool permits(void *ctx, enum etcd_access access, struct slice start, stru
     return access == ETCD_READ && *(bool *)ctx;
 }
 
-static void test_a_watch_ends_with_its_permission(void **state) {
-    (void)state;
+TEST(test_a_watch_ends_with_its_permission) {
     static bool is_granted = true;
     request_caller.permits = permits;
     request_caller.ctx = &is_granted;
@@ -331,8 +324,7 @@ static void test_a_watch_ends_with_its_permission(void **state) {
     assert_int_equal(client->refusal_count, 1);
 }
 
-static void test_a_restore_ends_watches_as_compacted(void **state) {
-    (void)state;
+TEST(test_a_restore_ends_watches_as_compacted) {
     struct client *client = open_client(2);
     const int64_t start = write_keys("a");
     const struct seen *before = watch(client, "i", 0, 0);
@@ -350,8 +342,7 @@ static void test_a_restore_ends_watches_as_compacted(void **state) {
     assert_false(future->is_canceled);
 }
 
-static void test_collected_history_is_compacted(void **state) {
-    (void)state;
+TEST(test_collected_history_is_compacted) {
     struct client *client = open_client(2);
     const int64_t start = write_keys("a");
     (void)run_fence(FENCE_FLOOR, (struct command_restore){0});
@@ -362,8 +353,7 @@ static void test_collected_history_is_compacted(void **state) {
     expect(watch(client, "az", seen->compact_revision, 0), "b");
 }
 
-static void test_only_hasleader_ends_a_stalled_stream(void **state) {
-    (void)state;
+TEST(test_only_hasleader_ends_a_stalled_stream) {
     const struct seen *seen = watch(open_client(3), "q", 0, 0);
     request_caller.needs_leader = true;
     struct client *client = open_client(3);
@@ -385,8 +375,7 @@ static void on_changed(struct etcd_wait *wait, struct hlc_ts at) {
     changed_at = at;
 }
 
-static void test_a_wait_ends_at_the_first_deletion(void **state) {
-    (void)state;
+TEST(test_a_wait_ends_at_the_first_deletion) {
     struct etcd_wait wait = {key_of('a'), .after = etcd_timestamp(write_keys("ab")),
                              .only_deletions = true, .changed = on_changed};
     etcd_wait_start(etcds[2], &wait);
@@ -400,8 +389,7 @@ static void test_a_wait_ends_at_the_first_deletion(void **state) {
 
 // --- Sharing and memory ---
 
-static void test_watches_share_sources_by_shard(void **state) {
-    (void)state;
+TEST(test_watches_share_sources_by_shard) {
     struct client *client = open_client(2);
     const int64_t start = write_keys("a");
     const struct seen *wide = watch(client, "\1h", 0, 0);
@@ -422,8 +410,7 @@ static void test_watches_share_sources_by_shard(void **state) {
     expect(&client->watches[2 * 'B' - 1], "");
 }
 
-static void test_too_many_watches_are_refused(void **state) {
-    (void)state;
+TEST(test_too_many_watches_are_refused) {
     limit_memory(1, (size_t)16 * KIB);
     struct client *client = open_client(1);
     while (client->refusal_count == 0) {
@@ -433,8 +420,7 @@ static void test_too_many_watches_are_refused(void **state) {
     expect(&client->watches[client->count - 1], "a");
 }
 
-static void test_a_slow_client_loses_nothing_and_delays_nobody(void **state) {
-    (void)state;
+TEST(test_a_slow_client_loses_nothing_and_delays_nobody) {
     static const char keys[] = "abcdefghijklmnopqrst";
     limit_memory(2, MIB);
     struct client *slow = open_client(2);
@@ -450,8 +436,7 @@ static void test_a_slow_client_loses_nothing_and_delays_nobody(void **state) {
     expect(late, keys);
 }
 
-static void test_a_huge_revision_needs_fragments(void **state) {
-    (void)state;
+TEST(test_a_huge_revision_needs_fragments) {
     static const char keys[] = "abcdijklqrst";
     for (const char *key = keys; *key != '\0'; key++) {
         (void)commit((char[]){*key, 0}, (size_t)300 * KIB, true);
@@ -483,8 +468,7 @@ static void test_a_huge_revision_needs_fragments(void **state) {
 }
 
 // Regression: each resumed watch searched all of the shard's recent changes in one turn.
-static void test_resumed_watches_search_in_several_turns(void **state) {
-    (void)state;
+TEST(test_resumed_watches_search_in_several_turns) {
     enum { WAITS = 100, COMMITS = 1500 };
     static struct etcd_wait waits[WAITS];
     const struct seen *live = watch(open_client(1), "g", 0, 0);
@@ -508,8 +492,7 @@ static void test_resumed_watches_search_in_several_turns(void **state) {
     assert_true(has_yielded);
 }
 
-static void test_resumed_native_watches_search_in_several_turns(void **state) {
-    (void)state;
+TEST(test_resumed_native_watches_search_in_several_turns) {
     enum { WATCHES = 100, COMMITS = 1500 };
     static bool is_awake;
     const struct seen *live = watch(open_client(1), "g", 0, 0);
@@ -532,8 +515,7 @@ static void test_resumed_native_watches_search_in_several_turns(void **state) {
 }
 
 // Regression: a real clock advances during a turn, so any wakeup ended the pause.
-static void test_a_source_yields_until_the_next_turn(void **state) {
-    (void)state;
+TEST(test_a_source_yields_until_the_next_turn) {
     const struct seen *seen = watch(open_client(2), "az", commit("aiq", MIB, true), 0);
     const struct etcd_watches *hub = etcds[2]->watch_state;
     AWAIT(hub->queued_size > 0)
@@ -546,8 +528,7 @@ static void test_a_source_yields_until_the_next_turn(void **state) {
 
 // --- Progress ---
 
-static void test_progress_waits_for_the_slowest_watch(void **state) {
-    (void)state;
+TEST(test_progress_waits_for_the_slowest_watch) {
     struct client *client = open_client(1);
     const struct seen *local = watch(client, "a", 0, 0);
     const struct seen *remote = watch(client, "i", 0, 0);
@@ -566,8 +547,7 @@ static void test_progress_waits_for_the_slowest_watch(void **state) {
 }
 
 // Regression: each `created` response overtook the answer, which then needed a newer revision.
-static void test_new_watches_do_not_starve_progress(void **state) {
-    (void)state;
+TEST(test_new_watches_do_not_starve_progress) {
     struct client *client = open_client(1);
     (void)watch(client, "i", 0, 0);
     fleet_run(fleet, SECOND);
@@ -581,8 +561,7 @@ static void test_new_watches_do_not_starve_progress(void **state) {
 }
 
 // Regression: they stayed at the last revision that their own node had seen.
-static void test_quiet_watches_follow_writes_of_other_nodes(void **state) {
-    (void)state;
+TEST(test_quiet_watches_follow_writes_of_other_nodes) {
     const struct seen *seen = watch(open_client(3), "q", 0, NOTIFY);
     fleet_run(fleet, 2 * SECOND);
     const int64_t revision = write_keys("a");
@@ -651,7 +630,7 @@ static void run_seed(uint64_t seed) {
     }
 }
 
-static void test_every_watch_gets_its_history_under_faults(void **state) {
+TEST_WITH(test_every_watch_gets_its_history_under_faults, NULL, NULL) {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         (void)etcd_setup(state);
         run_seed(seed);
@@ -659,32 +638,6 @@ static void test_every_watch_gets_its_history_under_faults(void **state) {
     }
 }
 
-#define WATCH_TEST(name) cmocka_unit_test_setup_teardown(name, etcd_setup, close_all)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        WATCH_TEST(test_a_revision_is_whole_and_in_key_order),
-        WATCH_TEST(test_a_watch_publishes_for_the_writer),
-        WATCH_TEST(test_a_native_watch_starts_at_a_floor),
-        WATCH_TEST(test_an_event_waits_for_no_timer),
-        WATCH_TEST(test_watches_start_in_the_past_and_the_future),
-        WATCH_TEST(test_a_watch_ends_with_its_permission),
-        WATCH_TEST(test_a_restore_ends_watches_as_compacted),
-        WATCH_TEST(test_collected_history_is_compacted),
-        WATCH_TEST(test_only_hasleader_ends_a_stalled_stream),
-        WATCH_TEST(test_a_wait_ends_at_the_first_deletion),
-        WATCH_TEST(test_watches_share_sources_by_shard),
-        WATCH_TEST(test_too_many_watches_are_refused),
-        WATCH_TEST(test_a_slow_client_loses_nothing_and_delays_nobody),
-        WATCH_TEST(test_a_huge_revision_needs_fragments),
-        WATCH_TEST(test_resumed_watches_search_in_several_turns),
-        WATCH_TEST(test_resumed_native_watches_search_in_several_turns),
-        WATCH_TEST(test_a_source_yields_until_the_next_turn),
-        WATCH_TEST(test_quiet_watches_follow_writes_of_other_nodes),
-        WATCH_TEST(test_progress_waits_for_the_slowest_watch),
-        WATCH_TEST(test_new_watches_do_not_starve_progress),
-        cmocka_unit_test(test_every_watch_gets_its_history_under_faults),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

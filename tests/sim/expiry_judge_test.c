@@ -3,13 +3,11 @@
 // In all of them the first call takes key 0 as a lock at 100, until 200.
 #include "tests/sim/expiry_judge.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/lib/test.h"
+
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { ITEMS_MAX = 8 };
 static struct expiry_call calls[ITEMS_MAX];
@@ -56,8 +54,7 @@ static void expect(const char *fault) {
     begin();
 }
 
-static void test_reads_show_a_key_until_its_end(void **state) {
-    (void)state;
+TEST(test_reads_show_a_key_until_its_end) {
     begin();
     add_read(99, false);
     add_read(199, true);
@@ -73,8 +70,7 @@ static void test_reads_show_a_key_until_its_end(void **state) {
     expect("another version");
 }
 
-static void test_strong_reads_never_bring_a_key_back(void **state) {
-    (void)state;
+TEST(test_strong_reads_never_bring_a_key_back) {
     begin();
     add_read(200, false);
     add_read(150, true);
@@ -93,13 +89,12 @@ static void test_strong_reads_never_bring_a_key_back(void **state) {
     }
 }
 
-static void test_conditions_and_reads_hold_at_the_commit(void **state) {
+TEST(test_conditions_and_reads_hold_at_the_commit) {
     static const struct expiry_condition until_end[] = {{EXPIRY_EXISTS, 0, 0},
                                                         {EXPIRY_VALUE, 0, 1},
                                                         {EXPIRY_VERSION, 0, 100},
                                                         {EXPIRY_AT_MOST, 0, 150},
                                                         {EXPIRY_BEFORE, 0, 200}};
-    (void)state;
     begin();
     for (uint64_t at = 199; at <= 200; at++) {
         for (size_t i = 0; i < sizeof(until_end) / sizeof(until_end[0]); i++) {
@@ -117,8 +112,7 @@ static void test_conditions_and_reads_hold_at_the_commit(void **state) {
     }
 }
 
-static void test_an_unknown_commit_is_judged_where_it_lies(void **state) {
-    (void)state;
+TEST(test_an_unknown_commit_is_judged_where_it_lies) {
     begin();
     for (uint64_t at = 199; at <= 200; at++) {
         struct expiry_call *call = require(add_put(at, 1, 0), EXPIRY_EXISTS, 0);
@@ -128,8 +122,7 @@ static void test_an_unknown_commit_is_judged_where_it_lies(void **state) {
     }
 }
 
-static void test_versions_are_what_commits_asked_for(void **state) {
-    (void)state;
+TEST(test_versions_are_what_commits_asked_for) {
     begin();
     versions[0].end++;
     expect("no commit asked");
@@ -144,8 +137,7 @@ static void test_versions_are_what_commits_asked_for(void **state) {
     }
 }
 
-static void test_tokens_grow_and_fence(void **state) {
-    (void)state;
+TEST(test_tokens_grow_and_fence) {
     begin();
     add_put(150, 1, 0)->token = 100;
     add_put(200, 0, 100)->takes = true;
@@ -155,16 +147,4 @@ static void test_tokens_grow_and_fence(void **state) {
     expect("former owner");
     add_put(50, 0, 10)->takes = true;
     expect("does not grow");
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_reads_show_a_key_until_its_end),
-        cmocka_unit_test(test_strong_reads_never_bring_a_key_back),
-        cmocka_unit_test(test_conditions_and_reads_hold_at_the_commit),
-        cmocka_unit_test(test_an_unknown_commit_is_judged_where_it_lies),
-        cmocka_unit_test(test_versions_are_what_commits_asked_for),
-        cmocka_unit_test(test_tokens_grow_and_fence),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,15 +8,12 @@
 #include "controlplane/node/node_split.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet_recovery.h"
 #include "txn/watch/watch.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
 #define LOW       KEY("a")
@@ -252,10 +249,11 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // --- The fence
 
-static void test_clients_wait_and_repeats_pass(void **state) {
-    (void)state;
+TEST(test_clients_wait_and_repeats_pass) {
     static struct call calls[3];
     const uint64_t before = fleet->txn_count;
     const struct hlc_ts first = put(CLIENT, LOW, 1).timestamp;
@@ -275,8 +273,7 @@ static void test_clients_wait_and_repeats_pass(void **state) {
     }
 }
 
-static void test_a_write_in_flight_is_refused(void **state) {
-    (void)state;
+TEST(test_a_write_in_flight_is_refused) {
     static struct call calls[3];
     start_order(&calls[0], (struct command_fence_order){.restore = {RESTORE, 1}});
     start_put(&calls[1], CLIENT, KEY("b"), 2);
@@ -286,8 +283,7 @@ static void test_a_write_in_flight_is_refused(void **state) {
     assert_int_equal(finish(&calls[2]), STATUS_UNAVAILABLE);
 }
 
-static void test_prepared_transactions_resolve_first(void **state) {
-    (void)state;
+TEST(test_prepared_transactions_resolve_first) {
     const struct slice anchor = HIGH;
     const uint64_t value = 2;
     const struct hlc_ts now = put(CLIENT, KEY("b"), 0).timestamp;
@@ -316,8 +312,7 @@ static void test_prepared_transactions_resolve_first(void **state) {
         fleet_get_at(fleet, 1, HIGH, (struct command_snapshot){COMMAND_AT, .at = fence.frozen}), 2);
 }
 
-static void test_both_halves_of_a_split_remember(void **state) {
-    (void)state;
+TEST(test_both_halves_of_a_split_remember) {
     const struct command_restore run = new_run();
     split(MIDDLE);
     assert_int_equal(put(CLIENT, MIDDLE, 2).status, STATUS_UNAVAILABLE);
@@ -327,8 +322,7 @@ static void test_both_halves_of_a_split_remember(void **state) {
     assert_int_equal(put(CLIENT, SLICE_EMPTY, 2).status, STATUS_OK);
 }
 
-static void test_a_snapshot_carries_the_fence(void **state) {
-    (void)state;
+TEST(test_a_snapshot_carries_the_fence) {
     fleet_stop(fleet, 3);
     fleet_run(fleet, SETTLE_MS);
     const struct command_restore run = new_run();
@@ -345,8 +339,7 @@ static void test_a_snapshot_carries_the_fence(void **state) {
     assert_int_equal(apply_fence(node_core_apply(core()), shard)->frozen.v, fence.frozen.v);
 }
 
-static void test_a_fence_holds_gc_and_never_expires(void **state) {
-    (void)state;
+TEST(test_a_fence_holds_gc_and_never_expires) {
     const struct hlc_ts written = put(new_run(), LOW, 2).timestamp;
     for (uint32_t node = 1; node <= NODES; node++) {
         fleet_stop(fleet, node);
@@ -363,8 +356,7 @@ static void test_a_fence_holds_gc_and_never_expires(void **state) {
     assert_int_equal(put(CLIENT, LOW, 3).status, STATUS_UNAVAILABLE);
 }
 
-static void test_a_new_run_shuts_out_the_old(void **state) {
-    (void)state;
+TEST(test_a_new_run_shuts_out_the_old) {
     const struct command_restore old = new_run();
     const struct hlc_ts frozen = fence.frozen;
     const struct command_restore run = new_run();
@@ -380,15 +372,13 @@ static void test_a_new_run_shuts_out_the_old(void **state) {
     assert_int_equal(put(run, SLICE_EMPTY, 2).status, STATUS_OK);
 }
 
-static void test_the_first_decision_stands(void **state) {
-    (void)state;
+TEST(test_the_first_decision_stands) {
     assert_int_equal(run_job(FENCE_DECIDE, new_run(), COMMAND_FENCE_ABORT), STATUS_OK);
     lift(new_run());
     assert_int_equal(fence.decision, COMMAND_FENCE_ABORT);
 }
 
-static void test_a_finished_restore_has_no_effect(void **state) {
-    (void)state;
+TEST(test_a_finished_restore_has_no_effect) {
     const struct command_restore filling = {.id = RESTORE};
     assert_int_equal(put(filling, LOW, 2).status, STATUS_OK);
     const struct command_restore run = new_run();
@@ -404,8 +394,7 @@ static void test_a_finished_restore_has_no_effect(void **state) {
                      STATUS_FAILED_PRECONDITION);
 }
 
-static void test_no_snapshot_lies_within_a_restore(void **state) {
-    (void)state;
+TEST(test_no_snapshot_lies_within_a_restore) {
     const struct command_restore run = new_run();
     const struct hlc_ts half = put(run, LOW, 2).timestamp;
     assert_int_equal(read_at(half).status, STATUS_UNAVAILABLE);
@@ -425,8 +414,7 @@ static void test_no_snapshot_lies_within_a_restore(void **state) {
     }
 }
 
-static void test_a_shard_reopens_above_the_restore(void **state) {
-    (void)state;
+TEST(test_a_shard_reopens_above_the_restore) {
     const struct command_restore run = new_run();
     const struct hlc_ts ahead = hlc_add_us(put(run, HIGH, 2).timestamp, 200000);
     assert_int_equal(send_order((struct command_fence_order){COMMAND_FENCE_LIFT, run, ahead,
@@ -483,7 +471,7 @@ static void expect_torn(struct command_restore run, enum fence_goal last_step) {
 }
 
 // Regression: after an unsafe recovery, a resume or abort could reopen a partial restore.
-static void test_a_survivor_lacks_the_writes(void **state) {
+TEST_WITH(test_a_survivor_lacks_the_writes, NULL, NULL) {
     for (uint32_t i = 0; i < 3; i++) {
         (void)setup(state);
         const struct command_restore run = new_run();
@@ -493,7 +481,7 @@ static void test_a_survivor_lacks_the_writes(void **state) {
     }
 }
 
-static void test_a_survivor_lacks_the_fence(void **state) {
+TEST_WITH(test_a_survivor_lacks_the_fence, NULL, NULL) {
     for (uint32_t i = 0; i < 2; i++) {
         (void)setup(state);
         fall_behind(i == 0 ? LOW : HIGH);
@@ -502,8 +490,7 @@ static void test_a_survivor_lacks_the_fence(void **state) {
     }
 }
 
-static void test_a_recovered_staging_keyspace_only_aborts(void **state) {
-    (void)state;
+TEST(test_a_recovered_staging_keyspace_only_aborts) {
     assert_int_equal(fleet_keyspace(fleet, "staging", 1), STATUS_OK);
     fleet_run(fleet, 1000);
     assert_int_equal(try_raise(2), STATUS_OK);
@@ -519,8 +506,7 @@ static void test_a_recovered_staging_keyspace_only_aborts(void **state) {
 
 // --- Floor and seal
 
-static void test_the_floor_ends_history(void **state) {
-    (void)state;
+TEST(test_the_floor_ends_history) {
     const struct hlc_ts last = put(CLIENT, SLICE_EMPTY, 2).timestamp;
     assert_int_equal(retain(COMMAND_RETAIN_PIN, last), STATUS_OK);
     assert_int_equal(run_job(FENCE_FLOOR, CLIENT, 0), STATUS_FAILED_PRECONDITION);
@@ -539,8 +525,7 @@ static enum status alter(struct catalog_alter_keyspace command) {
     return fleet_order(fleet, 1);
 }
 
-static void test_a_cancelled_swap_cannot_apply(void **state) {
-    (void)state;
+TEST(test_a_cancelled_swap_cannot_apply) {
     const uint64_t version = catalog_keyspace_by_id(node_core_catalog(core()), 1)->version;
     assert_int_equal(fleet_keyspace(fleet, "new", 1), STATUS_OK);
     assert_int_equal(
@@ -566,8 +551,7 @@ static void retire(enum catalog_retire_step step) {
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
 }
 
-static void test_a_deleted_keyspace_is_sealed(void **state) {
-    (void)state;
+TEST(test_a_deleted_keyspace_is_sealed) {
     retire(CATALOG_RETIRE_DELETE);
     fleet_run(fleet, 500);
     assert_int_equal(put(CLIENT, SLICE_EMPTY, 2).status, STATUS_UNAVAILABLE);
@@ -636,8 +620,7 @@ static void check_checkpoints(void) {
 }
 
 // Regression: a mirror showed a mix of old and restored rows.
-static void test_no_checkpoint_lies_within_a_restore(void **state) {
-    (void)state;
+TEST(test_no_checkpoint_lies_within_a_restore) {
     start_watcher((struct hlc_ts){1});
     background = run_watcher;
     const struct command_restore run = new_run();
@@ -653,8 +636,7 @@ static void test_no_checkpoint_lies_within_a_restore(void **state) {
 }
 
 // Regression: a scan at the start of the watch failed.
-static void test_a_watch_from_now_starts_before_a_running_restore(void **state) {
-    (void)state;
+TEST(test_a_watch_from_now_starts_before_a_running_restore) {
     assert_int_equal(put(new_run(), LOW, RESTORED).status, STATUS_OK);
     start_watcher(HLC_ZERO);
     fleet_run(fleet, 2000);
@@ -733,7 +715,7 @@ static void check_history(void) {
     assert_int_equal(put(CLIENT, SLICE_EMPTY, 1).status, STATUS_OK);
 }
 
-static void test_restores_are_atomic_under_faults(void **state) {
+TEST_WITH(test_restores_are_atomic_under_faults, NULL, NULL) {
     uint32_t resumes = 0;
     uint32_t commits = 0;
     splits.count = 0;
@@ -768,30 +750,6 @@ static void test_restores_are_atomic_under_faults(void **state) {
     assert_true(resumes > 0 && splits.count > 0 && commits > 0);
 }
 
-int main(void) {
-#define FENCE_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        FENCE_TEST(test_clients_wait_and_repeats_pass),
-        FENCE_TEST(test_a_write_in_flight_is_refused),
-        FENCE_TEST(test_prepared_transactions_resolve_first),
-        FENCE_TEST(test_both_halves_of_a_split_remember),
-        FENCE_TEST(test_a_snapshot_carries_the_fence),
-        FENCE_TEST(test_a_fence_holds_gc_and_never_expires),
-        FENCE_TEST(test_a_new_run_shuts_out_the_old),
-        FENCE_TEST(test_the_first_decision_stands),
-        FENCE_TEST(test_a_finished_restore_has_no_effect),
-        FENCE_TEST(test_no_snapshot_lies_within_a_restore),
-        FENCE_TEST(test_a_shard_reopens_above_the_restore),
-        cmocka_unit_test(test_a_survivor_lacks_the_writes),
-        cmocka_unit_test(test_a_survivor_lacks_the_fence),
-        FENCE_TEST(test_a_recovered_staging_keyspace_only_aborts),
-        FENCE_TEST(test_the_floor_ends_history),
-        FENCE_TEST(test_a_cancelled_swap_cannot_apply),
-        FENCE_TEST(test_a_deleted_keyspace_is_sealed),
-        FENCE_TEST(test_no_checkpoint_lies_within_a_restore),
-        FENCE_TEST(test_a_watch_from_now_starts_before_a_running_restore),
-        cmocka_unit_test(test_restores_are_atomic_under_faults),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,16 +11,12 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_recover.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define KEY SLICE_LITERAL("\0\0\0\1key")
 enum { SHARD = CATALOG_FIRST_DATA_SHARD, SECOND = 1000 };
@@ -72,6 +68,8 @@ static int teardown(void **state) {
     fleet_destroy(fleet);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 // --- Recovery ---
 
@@ -126,8 +124,7 @@ static void expect_whole_again(uint64_t value) {
 }
 
 // Goal: a plan is refused while the nodes live, the shard needs none, or a member is not heard.
-static void test_recovery_is_refused_with_its_cause(void **state) {
-    (void)state;
+TEST(test_recovery_is_refused_with_its_cause) {
     expect_refusal(5, 6, "is not gone");
     expect_refusal(1, 2, "the catalogue has no majority");
     assert_int_equal(make_plan(77, 0), STATUS_NOT_FOUND);
@@ -146,8 +143,7 @@ static void test_recovery_is_refused_with_its_cause(void **state) {
 
 // Goal: the survivor goes on without what it has missed, and the driver makes it three again. The
 // lost nodes come back as a majority of the old members, and change nothing.
-static void test_recovery_loses_what_the_survivor_lacks(void **state) {
-    (void)state;
+TEST(test_recovery_loses_what_the_survivor_lacks) {
     fleet_stop(fleet, 4);
     fleet_run(fleet, 2 * SECOND);
     assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
@@ -173,8 +169,7 @@ static void test_recovery_loses_what_the_survivor_lacks(void **state) {
 }
 
 // Goal: the survivor has missed changes of the members, and its report still counts.
-static void test_recovery_passes_members_that_the_survivor_has_missed(void **state) {
-    (void)state;
+TEST(test_recovery_passes_members_that_the_survivor_has_missed) {
     fleet_stop(fleet, 4);
     for (uint32_t count = 4; count >= 3; count--) {
         const struct catalog_place_shard command = {
@@ -198,8 +193,7 @@ static void test_recovery_passes_members_that_the_survivor_has_missed(void **sta
 }
 
 // Goal: the order outlasts a crash of the survivor at each step of its work.
-static void test_recovery_goes_on_after_crashes(void **state) {
-    (void)state;
+TEST(test_recovery_goes_on_after_crashes) {
     fleet_stop(fleet, 5);
     fleet_stop(fleet, 6);
     fleet_run(fleet, 4 * SECOND);
@@ -218,8 +212,7 @@ static void test_recovery_goes_on_after_crashes(void **state) {
 }
 
 // Goal: a second order replaces one that the survivor carries out unseen, and it still reports.
-static void test_recovery_follows_the_later_order(void **state) {
-    (void)state;
+TEST(test_recovery_follows_the_later_order) {
     fleet_stop(fleet, 5);
     fleet_stop(fleet, 6);
     fleet_run(fleet, 4 * SECOND);
@@ -248,8 +241,7 @@ static bool a_learner_has_the_new_log(void) {
 // Goal: the survivor answers a second plan just before it carries out the first. Its new learner
 // then seems to lack a majority, and must not be recovered too.
 // Regression: a second recovery used a stale reply, chose a learner, and made two leaders.
-static void test_recovery_refuses_an_outdated_answer(void **state) {
-    (void)state;
+TEST(test_recovery_refuses_an_outdated_answer) {
     fleet_stop(fleet, 5);
     fleet_stop(fleet, 6);
     fleet_run(fleet, 4 * SECOND);
@@ -290,8 +282,7 @@ static bool holds_data(uint32_t node) {
 
 // Goal: a keyspace is kept for its time and no shorter, though all nodes restart in between; a
 // restore begins the count anew.
-static void test_deleted_keyspace_is_kept_for_its_time(void **state) {
-    (void)state;
+TEST(test_deleted_keyspace_is_kept_for_its_time) {
     set(CATALOG_KEY_KEYSPACES_KEEP_MS, UINT64_C(150) * SECOND);
     assert_int_equal(retire(CATALOG_RETIRE_DELETE), STATUS_OK);
     fleet_run(fleet, 140 * SECOND);
@@ -311,8 +302,7 @@ static void test_deleted_keyspace_is_kept_for_its_time(void **state) {
 
 // Goal: a node that was away, and one whose crash undoes the erasure, hold nothing in the end;
 // another keyspace loses nothing.
-static void test_erasure_reaches_every_node(void **state) {
-    (void)state;
+TEST(test_erasure_reaches_every_node) {
     fleet_stop(fleet, 4);
     // Without its stored catalog, it never opens the replica.
     struct engine_batch *batch = engine_batch_create(fleet->nodes[4].data_engine);
@@ -344,8 +334,7 @@ static void test_erasure_reaches_every_node(void **state) {
 }
 
 // Goal: a node finds its logs by its stored catalog, after the list of erased shards has lost them.
-static void test_erasure_reaches_a_node_after_a_long_absence(void **state) {
-    (void)state;
+TEST(test_erasure_reaches_a_node_after_a_long_absence) {
     // Only stopped nodes get replicas, which keeps the test fast.
     const struct catalog_create_keyspace large = {"some", .replicas = 1,
                                                   .shard_count = CATALOG_KEYSPACE_SHARDS_MAX,
@@ -373,8 +362,7 @@ static void test_erasure_reaches_a_node_after_a_long_absence(void **state) {
 }
 
 // Goal: the data of a replica that has moved go, also when a crash undoes their first removal.
-static void test_moved_replica_leaves_nothing(void **state) {
-    (void)state;
+TEST(test_moved_replica_leaves_nothing) {
     const uint64_t before = mark_count("node.leftover_state");
     fleet->nodes[6].flushes = false;
     place(3);
@@ -401,8 +389,7 @@ static void decommission(uint32_t node) {
 }
 
 // Goal: a hundred nodes come and go, and the last ones serve as the first did.
-static void test_places_of_nodes_return(void **state) {
-    (void)state;
+TEST(test_places_of_nodes_return) {
     for (uint32_t id = 7; id < 107; id++) {
         assert_int_equal(fleet_join(fleet, 1), id);
         fleet_run(fleet, SECOND / 2);
@@ -424,8 +411,7 @@ static void test_places_of_nodes_return(void **state) {
 }
 
 // Goal: the catalogue has no majority for ten minutes, and no call fails or takes longer.
-static void test_traffic_outlasts_the_catalogue(void **state) {
-    (void)state;
+TEST(test_traffic_outlasts_the_catalogue) {
     fleet_stop(fleet, 2);
     fleet_stop(fleet, 3);
     for (uint64_t value = 2; value < 602; value++) {
@@ -442,22 +428,6 @@ static void test_traffic_outlasts_the_catalogue(void **state) {
     assert_int_equal(fleet_keyspace(fleet, "third", 1), STATUS_OK);
 }
 
-int main(void) {
-#define FLEET_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        FLEET_TEST(test_recovery_is_refused_with_its_cause),
-        FLEET_TEST(test_recovery_loses_what_the_survivor_lacks),
-        FLEET_TEST(test_recovery_passes_members_that_the_survivor_has_missed),
-        FLEET_TEST(test_recovery_goes_on_after_crashes),
-        FLEET_TEST(test_recovery_follows_the_later_order),
-        FLEET_TEST(test_recovery_refuses_an_outdated_answer),
-        FLEET_TEST(test_deleted_keyspace_is_kept_for_its_time),
-        FLEET_TEST(test_erasure_reaches_every_node),
-        FLEET_TEST(test_erasure_reaches_a_node_after_a_long_absence),
-        FLEET_TEST(test_moved_replica_leaves_nothing),
-        FLEET_TEST(test_places_of_nodes_return),
-        FLEET_TEST(test_traffic_outlasts_the_catalogue),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

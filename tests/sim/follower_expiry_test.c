@@ -2,15 +2,12 @@
 // Follower reads of a key that has expired on an idle shard, whose closed timestamp stands still.
 // Node 3 leads neither shard.
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/merge_fixture.h"
 #include "txn/command/command_expiry.h"
 #include "txn/router/router.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-
-#include <cmocka.h>
 
 static const enum command_consistency LEVELS[] = {COMMAND_ANY, COMMAND_SESSION};
 
@@ -79,8 +76,9 @@ static void ask_range(enum command_kind kind, struct command_snapshot snapshot) 
     ask(kind, LOW, SLICE_EMPTY);
 }
 
-static void test_no_follower_read_shows_a_long_expired_key(void **state) {
-    (void)state;
+TEST_FIXTURE(setup, teardown);
+
+TEST(test_no_follower_read_shows_a_long_expired_key) {
     for (size_t i = 0; i < sizeof(LEVELS) / sizeof(LEVELS[0]); i++) {
         assert_int_equal(get(write_and_wait(LEVELS[i], SECOND), 1), 0);
         assert_int_equal(get(write_and_wait(LEVELS[i], SECOND), 2), 1);
@@ -91,14 +89,12 @@ static void test_no_follower_read_shows_a_long_expired_key(void **state) {
     }
 }
 
-static void test_a_live_key_is_still_read_from_the_follower(void **state) {
-    (void)state;
+TEST(test_a_live_key_is_still_read_from_the_follower) {
     assert_int_equal(get(write_and_wait(COMMAND_ANY, UINT64_C(60) * SECOND), 1), 1);
     assert_int_equal(answer.method, COMMAND_METHOD_APPLIED);
 }
 
-static void test_a_replica_without_a_leader_serves_what_it_has(void **state) {
-    (void)state;
+TEST(test_a_replica_without_a_leader_serves_what_it_has) {
     const struct command_snapshot snapshot = write_and_wait(COMMAND_ANY, SECOND);
     fleet->nodes[3].side = 1;
     fleet_run(fleet, 5 * SECOND);
@@ -106,14 +102,6 @@ static void test_a_replica_without_a_leader_serves_what_it_has(void **state) {
     ask_range(COMMAND_PIN, snapshot);
 }
 
-#define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        CASE(test_no_follower_read_shows_a_long_expired_key),
-        CASE(test_a_live_key_is_still_read_from_the_follower),
-        CASE(test_a_replica_without_a_leader_serves_what_it_has),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

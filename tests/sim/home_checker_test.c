@@ -2,12 +2,9 @@
 // The checker accepts the right view of a small history, and names each wrong one.
 #include "tests/sim/home_checker.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "tests/lib/test.h"
 
-#include <cmocka.h>
+#include <stddef.h>
 
 // Home 0 adds to everything twice. Home 1 sees only the first, and clears everything.
 static struct home_history concurrent_clear(bool validates) {
@@ -27,8 +24,7 @@ static const char *verdict(struct home_history *history, struct home_view view) 
     return violation != NULL ? violation : "ok";
 }
 
-static void test_views_must_be_exact(void **state) {
-    (void)state;
+TEST(test_views_must_be_exact) {
     static const struct {
         struct home_view view;
         const char *verdict;
@@ -59,8 +55,7 @@ static void test_views_must_be_exact(void **state) {
     }
 }
 
-static void test_a_blind_write_undoes_only_what_arrived_before_it(void **state) {
-    (void)state;
+TEST(test_a_blind_write_undoes_only_what_arrived_before_it) {
     struct home_history history = concurrent_clear(false);
     const struct home_view all_cleared = {.receipts = 7, .stock = 1};
     assert_string_equal(verdict(&history, all_cleared), "ok");
@@ -68,8 +63,7 @@ static void test_a_blind_write_undoes_only_what_arrived_before_it(void **state) 
     assert_string_equal(verdict(&history, all_cleared), "a value is lost");
 }
 
-static void test_a_refused_transaction_must_not_appear(void **state) {
-    (void)state;
+TEST(test_a_refused_transaction_must_not_appear) {
     struct home_history history = concurrent_clear(true);
     history.refused = 4;
     assert_string_equal(verdict(&history, (struct home_view){.receipts = 5}),
@@ -77,8 +71,7 @@ static void test_a_refused_transaction_must_not_appear(void **state) {
 }
 
 // Regression: after a forced removal, any delete turned off all checks of the stock's sum.
-static void test_a_delete_discards_only_the_changes_that_it_saw(void **state) {
-    (void)state;
+TEST(test_a_delete_discards_only_the_changes_that_it_saw) {
     static const char wrong[] = "the stock is not the sum of its changes";
     struct home_history history = {0};
     struct home_view view = {.may_discard = true, .may_oversell = true};
@@ -92,14 +85,4 @@ static void test_a_delete_discards_only_the_changes_that_it_saw(void **state) {
     for (view.stock = -1; view.stock <= 7; view.stock++) {
         assert_string_equal(verdict(&history, view), view.stock == 2 ? "ok" : wrong);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_views_must_be_exact),
-        cmocka_unit_test(test_a_blind_write_undoes_only_what_arrived_before_it),
-        cmocka_unit_test(test_a_refused_transaction_must_not_appear),
-        cmocka_unit_test(test_a_delete_discards_only_the_changes_that_it_saw),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,15 +6,11 @@
 #include "controlplane/node/homes/node_homes.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 #include "txn/homes/homes_internal.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { A, B, C, HOMES, WRITES = 100, SETTLE_MS = 4000, PATIENCE_MS = 20000 };
 enum { KEY_SIZE = SHARD_KEYSPACE_PREFIX_SIZE + 1 };
@@ -59,6 +55,8 @@ static int destroy(void **state) {
     fleet_destroy(fleet);
     return 0;
 }
+
+TEST_FIXTURE(create, destroy);
 
 static void set_homes(struct catalog_set_homes command) {
     command.keyspace = first_home;
@@ -108,8 +106,7 @@ static void skew_sources(int64_t seconds) {
 }
 
 // Regression: the new home took its own time plus 500 ms as the goal, and opened almost empty.
-static void test_a_new_home_waits_for_sources_whose_clocks_are_ahead(void **state) {
-    (void)state;
+TEST(test_a_new_home_waits_for_sources_whose_clocks_are_ahead) {
     skew_sources(30);
     fill(B);
     set_homes((struct catalog_set_homes){.regions = "r0,r1,r2"});
@@ -117,8 +114,7 @@ static void test_a_new_home_waits_for_sources_whose_clocks_are_ahead(void **stat
     assert_complete(C);
 }
 
-static void test_a_new_home_does_not_wait_for_clocks_that_are_behind(void **state) {
-    (void)state;
+TEST(test_a_new_home_does_not_wait_for_clocks_that_are_behind) {
     skew_sources(-30);
     fill(B);
     set_homes((struct catalog_set_homes){.regions = "r0,r1,r2"});
@@ -128,8 +124,7 @@ static void test_a_new_home_does_not_wait_for_clocks_that_are_behind(void **stat
 
 // Regression: C had passed its goal for A before A got the commits of B. It opened without them as
 // soon as B was drained into A.
-static void test_a_new_home_waits_for_the_commits_of_a_drained_home(void **state) {
-    (void)state;
+TEST(test_a_new_home_waits_for_the_commits_of_a_drained_home) {
     uint8_t key[KEY_SIZE];
     cut[B] = 1 << A | 1 << C;
     assert_int_equal(fleet_put(fleet, node_of(B), key_of(B, WRITES, key), WRITES), STATUS_OK);
@@ -166,8 +161,7 @@ static void assert_opens(void) {
 }
 
 // Regression: the source kept streaming but refused the read for its goal, and nothing said so.
-static void test_a_new_home_names_a_quarantined_source(void **state) {
-    (void)state;
+TEST(test_a_new_home_names_a_quarantined_source) {
     struct fleet_node *source = &fleet->nodes[node_of(B)];
     fill(B);
     source->wall_offset_us = 5000000;
@@ -185,8 +179,7 @@ static void set_detours(bool on) {
 }
 
 // Regression: the source's commits arrived through a third home, but its goal did not.
-static void test_a_new_home_names_a_source_that_needs_a_detour(void **state) {
-    (void)state;
+TEST(test_a_new_home_names_a_source_that_needs_a_detour) {
     fill(B);
     set_detours(false);
     fleet->nodes[node_of(B)].broken_links = 1U << node_of(C);
@@ -196,16 +189,6 @@ static void test_a_new_home_names_a_source_that_needs_a_detour(void **state) {
     assert_opens();
 }
 
-#define CASE(name) cmocka_unit_test_setup_teardown(name, create, destroy)
-
-int main(void) {
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    const struct CMUnitTest tests[] = {
-        CASE(test_a_new_home_waits_for_sources_whose_clocks_are_ahead),
-        CASE(test_a_new_home_does_not_wait_for_clocks_that_are_behind),
-        CASE(test_a_new_home_waits_for_the_commits_of_a_drained_home),
-        CASE(test_a_new_home_names_a_quarantined_source),
-        CASE(test_a_new_home_names_a_source_that_needs_a_detour),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Directed cases for docs/internals/protocols/active-active.md.
 #include "controlplane/node/homes/node_homes.h"
+#include "tests/lib/test.h"
 #include "tests/sim/homes_fixture.h"
 
 // --- Streaming ---
 
-static void test_homes_meet_through_a_third(void **state) {
-    (void)state;
+TEST_FIXTURE(NULL, destroy);
+
+TEST(test_homes_meet_through_a_third) {
     create(3, 1, tiny);
     cut[A][C] = cut[C][A] = true;
     add(A, 0, 2, 1);
@@ -22,8 +24,7 @@ static void set_register(uint32_t home, int64_t digit) {
 }
 
 // Regression: the register was sent without its type, so its home took the echo for a removal.
-static void test_a_write_survives_before_the_upgrade_is_stored(void **state) {
-    (void)state;
+TEST(test_a_write_survives_before_the_upgrade_is_stored) {
     late_node = 2;  // of A
     create(2, 1, (struct homes_limits){0});
     set_register(B, 3);
@@ -41,8 +42,7 @@ static void start_at_version_1(struct node_core_config *config) {
 }
 
 // Regression: the outcome's hash covered the list of homes, so a retry looked like another commit.
-static void test_a_sale_is_retried_before_the_upgrade_is_stored(void **state) {
-    (void)state;
+TEST(test_a_sale_is_retried_before_the_upgrade_is_stored) {
     create(3, 1, (struct homes_limits){0});
     fleet->configure = start_at_version_1;
     restart(B);
@@ -72,8 +72,7 @@ static bool count_pages(enum peer_message_type type, struct slice body) {
 
 // Regression: each page of a scan became an empty page in every stream from the scanning home. On
 // slow links, those streams lost their history, which caused more scans.
-static void test_a_stream_skips_floors_that_its_receiver_has_reached(void **state) {
-    (void)state;
+TEST(test_a_stream_skips_floors_that_its_receiver_has_reached) {
     enum { KEYS = 600 };
     create(2, 1, tiny);
     fleet_run(fleet, 2 * EXPIRE_MS);
@@ -84,8 +83,7 @@ static void test_a_stream_skips_floors_that_its_receiver_has_reached(void **stat
     assert_in_range(pages_from[B], 1, pages_from[A] / 2);
 }
 
-static void test_each_home_joins_a_change_once(void **state) {
-    (void)state;
+TEST(test_each_home_joins_a_change_once) {
     create(3, 1, tiny);
     add(A, 0, 2, 1);
     await_sum(C, 2);
@@ -95,8 +93,7 @@ static void test_each_home_joins_a_change_once(void **state) {
 }
 
 // C's increment is no news to A. B's page must include it all the same, since its vector does.
-static void test_a_page_has_the_state_at_its_end(void **state) {
-    (void)state;
+TEST(test_a_page_has_the_state_at_its_end) {
     create(3, 1, (struct homes_limits){0});
     cut[B][A] = cut[B][C] = true;
     fleet_run(fleet, EXPIRE_MS);
@@ -107,8 +104,7 @@ static void test_a_page_has_the_state_at_its_end(void **state) {
     await_sum(A, 11);
 }
 
-static void test_a_large_transaction_arrives_whole(void **state) {
-    (void)state;
+TEST(test_a_large_transaction_arrives_whole) {
     enum { KEYS = COMMAND_OPS_MAX - 2 };
     create(2, 3, (struct homes_limits){0});
     struct change too_large = {.home = A, .count = KEYS + 1, .amount = 1};
@@ -123,8 +119,7 @@ static void test_a_large_transaction_arrives_whole(void **state) {
     assert_int_equal(first + sum_of_shard(B, 1), KEYS);
 }
 
-static void test_a_lost_page_is_resent(void **state) {
-    (void)state;
+TEST(test_a_lost_page_is_resent) {
     create(2, 1, tiny);
     const uint64_t resends = mark_count("homes.resend");
     pages_to_drop = 1;
@@ -134,8 +129,7 @@ static void test_a_lost_page_is_resent(void **state) {
 }
 
 // Only B writes, so A's history moves on without news for B.
-static void test_an_idle_home_restarts_without_a_scan(void **state) {
-    (void)state;
+TEST(test_an_idle_home_restarts_without_a_scan) {
     create(2, 1, tiny);
     set_retention(EXPIRE_MS);
     for (uint32_t i = 0; i < 4; i++) {
@@ -149,8 +143,7 @@ static void test_an_idle_home_restarts_without_a_scan(void **state) {
 }
 
 // The test stores the progress again, as a former leader's receiver might.
-static void test_a_receiver_notices_a_rival(void **state) {
-    (void)state;
+TEST(test_a_receiver_notices_a_rival) {
     create(2, 1, tiny);
     add(A, 0, 1, 1);
     await_sum(B, 1);
@@ -199,21 +192,18 @@ static void join_under_load(uint32_t joined_keys, struct change load) {
     await_sum(B, sum);
 }
 
-static void test_hot_counters_do_not_starve_a_join(void **state) {
-    (void)state;
+TEST(test_hot_counters_do_not_starve_a_join) {
     join_under_load(2, (struct change){.home = B, .count = 2, .amount = 1});
 }
 
-static void test_hot_reads_do_not_starve_a_single_shard_join(void **state) {
-    (void)state;
+TEST(test_hot_reads_do_not_starve_a_single_shard_join) {
     join_under_load(1,
                     (struct change){.home = B, .first = 2, .count = 2, .amount = 1, .reads = true});
 }
 
 // --- Scans ---
 
-static void test_a_transaction_too_large_for_a_join_is_scanned(void **state) {
-    (void)state;
+TEST(test_a_transaction_too_large_for_a_join_is_scanned) {
     enum { KEYS = 2000 };
     create(2, 1, (struct homes_limits){.join_keys = KEYS - 1});
     const uint64_t refusals = mark_count("homes.timestamp_too_large");
@@ -228,8 +218,7 @@ static void test_a_transaction_too_large_for_a_join_is_scanned(void **state) {
 
 // Regression: each prepare lists a key of every shard, so together they exceeded the gateway's
 // limit. The receiver retried the same join, and then started over.
-static void test_a_join_whose_prepares_are_too_large_shrinks(void **state) {
-    (void)state;
+TEST(test_a_join_whose_prepares_are_too_large_shrinks) {
     enum { SHARDS = 250 };
     create_as((struct catalog_create_keyspace){"carts", .shard_count = SHARDS}, 2, 1,
               (struct homes_limits){0});
@@ -252,8 +241,7 @@ static void test_a_join_whose_prepares_are_too_large_shrinks(void **state) {
     assert_int_equal(mark_count("homes.start_over"), restarts);
 }
 
-static void test_a_scan_removes_what_the_source_has_deleted(void **state) {
-    (void)state;
+TEST(test_a_scan_removes_what_the_source_has_deleted) {
     create(2, 1, tiny);
     add(A, 0, 40, 1);
     await_sum(B, 40);
@@ -267,8 +255,7 @@ static void test_a_scan_removes_what_the_source_has_deleted(void **state) {
 }
 
 // Regression: the streams between B and C lost their history while they waited for the scans of A.
-static void test_a_scan_outlasts_the_retention(void **state) {
-    (void)state;
+TEST(test_a_scan_outlasts_the_retention) {
     enum { KEYS = 3000, WRITES = 60 };
     create(3, 1, tiny);
     set_retention(1000);
@@ -302,8 +289,7 @@ static uint32_t count_pins(uint32_t home) {
 }
 
 // Regression: the pin was renewed for twice the scan's duration, and then left to expire.
-static void test_a_finished_scan_does_not_block_merges(void **state) {
-    (void)state;
+TEST(test_a_finished_scan_does_not_block_merges) {
     enum { KEYS = 1500 };
     create(2, 1, tiny);
     set_retention(4000);
@@ -324,8 +310,7 @@ static void set_deaf_to_shard(uint32_t home, uint64_t shard) {
 }
 
 // Regression: a home that had lost a shard pinned the history of all others until its recovery.
-static void test_a_stalled_scan_loses_its_pins(void **state) {
-    (void)state;
+TEST(test_a_stalled_scan_loses_its_pins) {
     enum { KEYS = 100 };
     create(3, 3, tiny);
     set_retention(1000);
@@ -343,8 +328,7 @@ static void test_a_stalled_scan_loses_its_pins(void **state) {
 }
 
 // Both homes delete keys on both sides of the point that the scan has reached.
-static void test_an_interrupted_scan_starts_again(void **state) {
-    (void)state;
+TEST(test_an_interrupted_scan_starts_again) {
     create(2, 1, tiny);
     interrupt_scan();
     restart(B);
@@ -357,8 +341,7 @@ static void test_an_interrupted_scan_starts_again(void **state) {
     assert_false(is_catching_up(B));
 }
 
-static void test_a_scan_finishes_despite_repeated_interruptions(void **state) {
-    (void)state;
+TEST(test_a_scan_finishes_despite_repeated_interruptions) {
     create(2, 1, tiny);
     interrupt_scan();
     for (uint32_t round = 0; round < 10 && sum_of(B) < 100; round++) {
@@ -373,8 +356,7 @@ static void test_a_scan_finishes_despite_repeated_interruptions(void **state) {
 }
 
 // The other transaction is undecided, and then aborts, because key 1 is a stock.
-static void test_a_limit_waits_for_undecided_merges(void **state) {
-    (void)state;
+TEST(test_a_limit_waits_for_undecided_merges) {
     create(2, 3, tiny);
     struct change stock = {.home = A, .first = 1, .count = 1, .amount = 1, .is_stock = true};
     start(&stock, node_of(A));
@@ -385,8 +367,7 @@ static void test_a_limit_waits_for_undecided_merges(void **state) {
     assert_int_equal(finish(&doomed), STATUS_FAILED_PRECONDITION);
 }
 
-static void test_homes_agree_if_a_source_is_removed_during_a_scan(void **state) {
-    (void)state;
+TEST(test_homes_agree_if_a_source_is_removed_during_a_scan) {
     create(3, 1, tiny);
     cut[A][C] = true;
     interrupt_scan();
@@ -400,8 +381,7 @@ static void test_homes_agree_if_a_source_is_removed_during_a_scan(void **state) 
 }
 
 // B never has key 0, so its history cannot tell C of the removal.
-static void test_a_removal_passes_a_scan(void **state) {
-    (void)state;
+TEST(test_a_removal_passes_a_scan) {
     create(3, 1, tiny);
     set_retention(2000);
     cut[A][B] = cut[C][B] = true;
@@ -419,8 +399,7 @@ static void test_a_removal_passes_a_scan(void **state) {
 }
 
 // Each scan raises a floor, which must not make the other homes scan again.
-static void test_five_homes_scan_each_other_at_most_once(void **state) {
-    (void)state;
+TEST(test_five_homes_scan_each_other_at_most_once) {
     enum { HOMES = 5, KEYS = 40 };
     create(HOMES, 1, tiny);
     set_retention(4000);
@@ -440,8 +419,7 @@ static void test_five_homes_scan_each_other_at_most_once(void **state) {
 
 // --- Stocks ---
 
-static void test_a_home_sells_its_part_alone_and_borrows_the_rest(void **state) {
-    (void)state;
+TEST(test_a_home_sells_its_part_alone_and_borrows_the_rest) {
     create(3, 1, tiny);
     assert_int_equal(change_stock(A, 30).status, STATUS_OK);
     await_sum(B, 30);
@@ -459,8 +437,7 @@ static void test_a_home_sells_its_part_alone_and_borrows_the_rest(void **state) 
     await_sum(A, 0);
 }
 
-static void test_a_sale_borrows_for_many_stocks_at_once(void **state) {
-    (void)state;
+TEST(test_a_sale_borrows_for_many_stocks_at_once) {
     enum { STOCKS = 600 };
     create(2, 1, (struct homes_limits){0});
     struct change change = {.home = A, .count = STOCKS, .amount = 2, .is_stock = true};
@@ -473,8 +450,7 @@ static void test_a_sale_borrows_for_many_stocks_at_once(void **state) {
     await_sum(B, 0);
 }
 
-static void test_a_frozen_share_does_not_count_as_elsewhere(void **state) {
-    (void)state;
+TEST(test_a_frozen_share_does_not_count_as_elsewhere) {
     create(3, 1, tiny);
     assert_int_equal(change_stock(B, 30).status, STATUS_OK);
     remove_first_home();
@@ -487,8 +463,7 @@ static void test_a_frozen_share_does_not_count_as_elsewhere(void **state) {
 // --- The life cycle ---
 
 // Regression: a new home answered clients while it was empty, and counted as serving after a page.
-static void test_a_new_home_opens_when_it_is_complete(void **state) {
-    (void)state;
+TEST(test_a_new_home_opens_when_it_is_complete) {
     create(2, 1, tiny);
     assert_int_not_equal(fleet_join(fleet, 1), 0);
     cut[B][A] = cut[B][C] = true;
@@ -519,8 +494,7 @@ static void lose_a_sale(void) {
 }
 
 // Regression: a frozen share could never be sold, and kept its key from being deleted.
-static void test_a_delete_ignores_frozen_shares(void **state) {
-    (void)state;
+TEST(test_a_delete_ignores_frozen_shares) {
     lose_a_sale();
     struct change early = {.home = B, .count = 1};
     start(&early, node_of(B));
@@ -538,8 +512,7 @@ static void test_a_delete_ignores_frozen_shares(void **state) {
 }
 
 // Regression: a home that was removed by force was erased, with the commits that only it had.
-static void test_a_restored_home_brings_its_commits(void **state) {
-    (void)state;
+TEST(test_a_restored_home_brings_its_commits) {
     lose_a_sale();
     add(B, 1, 1, 100);
     fleet->nodes[node_of(A)].side = 0;
@@ -552,8 +525,7 @@ static void test_a_restored_home_brings_its_commits(void **state) {
     assert_int_equal(change_stock(A, -26).status, STATUS_OK);
 }
 
-static void test_a_restored_home_cannot_sell_what_its_heir_has(void **state) {
-    (void)state;
+TEST(test_a_restored_home_cannot_sell_what_its_heir_has) {
     lose_a_sale();
     SET_HOMES("r1,r2", .frozen_heir = homes.keyspaces[B]);
     fleet->nodes[node_of(A)].side = 0;
@@ -563,8 +535,7 @@ static void test_a_restored_home_cannot_sell_what_its_heir_has(void **state) {
     assert_int_equal(change_stock(C, -26).status, STATUS_OK);
 }
 
-static void test_a_removed_home_expires_only_while_it_can_be_restored(void **state) {
-    (void)state;
+TEST(test_a_removed_home_expires_only_while_it_can_be_restored) {
     create(3, 1, tiny);
     SET_HOMES("r0,r1", .removes_only_copy = true);
     fleet->nodes[node_of(A)].side = 1;
@@ -595,8 +566,7 @@ static void decommission(uint32_t node) {
 }
 
 // Regression: the first of three lost nodes could not be decommissioned before the others.
-static void test_a_removed_home_does_not_block_a_decommission(void **state) {
-    (void)state;
+TEST(test_a_removed_home_does_not_block_a_decommission) {
     create(2, 3, tiny);
     for (uint32_t node = node_of(A); node < node_of(B); node++) {
         fleet_stop(fleet, node);
@@ -607,8 +577,7 @@ static void test_a_removed_home_does_not_block_a_decommission(void **state) {
 }
 
 // Regression: it was erased at once, because its region had no other node to move to.
-static void test_a_decommission_keeps_a_removed_home_that_has_a_quorum(void **state) {
-    (void)state;
+TEST(test_a_decommission_keeps_a_removed_home_that_has_a_quorum) {
     create(2, 3, tiny);
     SET_HOMES("r1");
     decommission(node_of(A));
@@ -654,8 +623,7 @@ static struct err remove_slow_home(enum node_home_phase phase, uint32_t delay_ms
 }
 
 // Regression: a healthy but distant home was called unreachable, with the advice to use --force.
-static void test_a_slow_removal_asks_for_more_time(void **state) {
-    (void)state;
+TEST(test_a_slow_removal_asks_for_more_time) {
     create(2, 1, tiny);
     assert_string_equal(remove_slow_home(NODE_HOME_RECOUNT, 10000, 8000).message,
                         "cannot remove the home in r0 without losing data: it is unreachable; "
@@ -669,47 +637,6 @@ static void test_a_slow_removal_asks_for_more_time(void **state) {
     assert_int_equal(remove_slow_home(NODE_HOME_RECOUNT, 1500, 20000).status, STATUS_OK);
 }
 
-int main(void) {
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_homes_meet_through_a_third, destroy),
-        cmocka_unit_test_teardown(test_a_write_survives_before_the_upgrade_is_stored, destroy),
-        cmocka_unit_test_teardown(test_a_sale_is_retried_before_the_upgrade_is_stored, destroy),
-        cmocka_unit_test_teardown(test_a_stream_skips_floors_that_its_receiver_has_reached,
-                                  destroy),
-        cmocka_unit_test_teardown(test_each_home_joins_a_change_once, destroy),
-        cmocka_unit_test_teardown(test_a_page_has_the_state_at_its_end, destroy),
-        cmocka_unit_test_teardown(test_a_large_transaction_arrives_whole, destroy),
-        cmocka_unit_test_teardown(test_a_lost_page_is_resent, destroy),
-        cmocka_unit_test_teardown(test_an_idle_home_restarts_without_a_scan, destroy),
-        cmocka_unit_test_teardown(test_a_receiver_notices_a_rival, destroy),
-        cmocka_unit_test_teardown(test_hot_counters_do_not_starve_a_join, destroy),
-        cmocka_unit_test_teardown(test_hot_reads_do_not_starve_a_single_shard_join, destroy),
-        cmocka_unit_test_teardown(test_a_transaction_too_large_for_a_join_is_scanned, destroy),
-        cmocka_unit_test_teardown(test_a_join_whose_prepares_are_too_large_shrinks, destroy),
-        cmocka_unit_test_teardown(test_a_scan_removes_what_the_source_has_deleted, destroy),
-        cmocka_unit_test_teardown(test_a_scan_outlasts_the_retention, destroy),
-        cmocka_unit_test_teardown(test_a_finished_scan_does_not_block_merges, destroy),
-        cmocka_unit_test_teardown(test_a_stalled_scan_loses_its_pins, destroy),
-        cmocka_unit_test_teardown(test_an_interrupted_scan_starts_again, destroy),
-        cmocka_unit_test_teardown(test_a_scan_finishes_despite_repeated_interruptions, destroy),
-        cmocka_unit_test_teardown(test_a_limit_waits_for_undecided_merges, destroy),
-        cmocka_unit_test_teardown(test_homes_agree_if_a_source_is_removed_during_a_scan, destroy),
-        cmocka_unit_test_teardown(test_a_removal_passes_a_scan, destroy),
-        cmocka_unit_test_teardown(test_five_homes_scan_each_other_at_most_once, destroy),
-        cmocka_unit_test_teardown(test_a_home_sells_its_part_alone_and_borrows_the_rest, destroy),
-        cmocka_unit_test_teardown(test_a_sale_borrows_for_many_stocks_at_once, destroy),
-        cmocka_unit_test_teardown(test_a_frozen_share_does_not_count_as_elsewhere, destroy),
-        cmocka_unit_test_teardown(test_a_new_home_opens_when_it_is_complete, destroy),
-        cmocka_unit_test_teardown(test_a_delete_ignores_frozen_shares, destroy),
-        cmocka_unit_test_teardown(test_a_restored_home_brings_its_commits, destroy),
-        cmocka_unit_test_teardown(test_a_restored_home_cannot_sell_what_its_heir_has, destroy),
-        cmocka_unit_test_teardown(test_a_removed_home_expires_only_while_it_can_be_restored,
-                                  destroy),
-        cmocka_unit_test_teardown(test_a_removed_home_does_not_block_a_decommission, destroy),
-        cmocka_unit_test_teardown(test_a_decommission_keeps_a_removed_home_that_has_a_quorum,
-                                  destroy),
-        cmocka_unit_test_teardown(test_a_slow_removal_asks_for_more_time, destroy),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,14 +2,10 @@
 // Several node cores per host: rebalancing keeps every quorum off one host, so any host can fail.
 #include "controlplane/catalog/catalog.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { HOSTS = 3, NODES = 6, SHARDS = 8 };
 
@@ -38,8 +34,7 @@ static uint32_t check_voters(const struct catalog *catalog) {
     return moved;
 }
 
-static void test_any_host_can_fail_after_rebalancing(void **state) {
-    (void)state;
+TEST(test_any_host_can_fail_after_rebalancing) {
     struct fleet *fleet = fleet_create(HOSTS);
     assert_int_equal(fleet_keyspace(fleet, "t", SHARDS), STATUS_OK);
     for (uint32_t node = HOSTS + 1; node <= NODES; node++) {
@@ -68,8 +63,6 @@ static void test_any_host_can_fail_after_rebalancing(void **state) {
     fleet_destroy(fleet);
 }
 
-int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_any_host_can_fail_after_rebalancing)};
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,16 +2,11 @@
 // Each invariant check accepts a sound state, and rejects a damaged one.
 #include "storage/engine/write_buffer_internal.h"
 #include "storage/seglog/seglog_internal.h"
+#include "tests/lib/test.h"
 #include "tests/lib/violations.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/disk/sim_log.h"
 #include "txn/homes/homes_internal.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 #define DETECTS(check, field, value)           \
     do {                                       \
@@ -29,8 +24,7 @@ static void write_record(struct engine *engine, enum engine_family family, bool 
     engine_batch_destroy(batch);
 }
 
-static void test_a_damaged_crdt_is_detected(void **state) {
-    (void)state;
+TEST(test_a_damaged_crdt_is_detected) {
     struct crdt_item items[] = {{.home = 1, .ts = {1}}, {.home = 2, .ts = {1}}};
     struct crdt_share shares[] = {{CRDT_STOCK, 1, .ts = {1}}, {CRDT_STOCK, 2, .ts = {1}}};
     const struct crdt crdt = {.items = items, .item_count = 2, .shares = shares, .share_count = 2};
@@ -41,8 +35,7 @@ static void test_a_damaged_crdt_is_detected(void **state) {
     DETECTS(crdt_violation(&crdt), shares[0].base_ts.v, 2);
 }
 
-static void test_damaged_homes_are_detected(void **state) {
-    (void)state;
+TEST(test_damaged_homes_are_detected) {
     struct crdt_span spans[2] = {{.end = SLICE_LITERAL("m"), .vector.of[1] = {1}}};
     struct homes_queued queued = {.page.number = 4};
     struct homes_receiver receiver = {.phase = HOMES_COMMITTING,
@@ -61,8 +54,7 @@ static void test_damaged_homes_are_detected(void **state) {
     DETECTS(homes_violation(&homes), sender.window_size, 1);
 }
 
-static void test_a_damaged_write_buffer_is_detected(void **state) {
-    (void)state;
+TEST(test_a_damaged_write_buffer_is_detected) {
     struct engine *store = sim_engine_create(&(struct sim_engine_options){0});
     struct engine *buffer = write_buffer_create(store, 4096);
     struct write_buffer *inside = write_buffer__of(buffer);
@@ -76,8 +68,7 @@ static void test_a_damaged_write_buffer_is_detected(void **state) {
     engine_close(store);
 }
 
-static void test_a_damaged_log_is_detected(void **state) {
-    (void)state;
+TEST(test_a_damaged_log_is_detected) {
     struct sim_log sim = {0};
     sim_log_init(&sim, sim_engine_create(&(struct sim_engine_options){.deferred = true}), 8192);
     seglog_convert(sim.log);
@@ -91,14 +82,4 @@ static void test_a_damaged_log_is_detected(void **state) {
     DETECTS(seglog_violation(sim.log), sim.log->segments[0].live_size, 0);
     sim_log_deinit(&sim);
     engine_close(sim.model);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_damaged_crdt_is_detected),
-        cmocka_unit_test(test_damaged_homes_are_detected),
-        cmocka_unit_test(test_a_damaged_write_buffer_is_detected),
-        cmocka_unit_test(test_a_damaged_log_is_detected),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

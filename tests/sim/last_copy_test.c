@@ -7,13 +7,15 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "storage/mvcc/mvcc.h"
+#include "tests/lib/test.h"
 #include "tests/sim/survivors.h"
 
 // --- Whole replicas ---
 
+TEST_FIXTURE(NULL, teardown);
+
 // Regression: a returning node learned that its shard had moved, and removed the last copy.
-static void test_a_returning_node_keeps_the_last_copy(void **state) {
-    (void)state;
+TEST(test_a_returning_node_keeps_the_last_copy) {
     begin();
     stop_node(1);
     place(0, (uint32_t[]){4, 5, 6}, 0);
@@ -28,8 +30,7 @@ static void test_a_returning_node_keeps_the_last_copy(void **state) {
 }
 
 // Regression: the node made way for a move that the lost shard could never carry out.
-static void test_a_pending_move_leaves_the_last_copy(void **state) {
-    (void)state;
+TEST(test_a_pending_move_leaves_the_last_copy) {
     for (uint32_t returns = 0; returns < 2; returns++) {
         begin();
         stop_node(1);
@@ -65,8 +66,7 @@ static void lose_the_end_of_a_union(void) {
 }
 
 // Regression: a returning node retired a merged shard that was the last copy of some keys.
-static void test_a_returning_node_keeps_a_merged_shard(void **state) {
-    (void)state;
+TEST(test_a_returning_node_keeps_a_merged_shard) {
     lose_the_end_of_a_union();
     recover(2, holder(2, 3)->id.v, GONE({4}, {5}, {6}));
     expect_values((uint64_t[]){2, 2, 2, 1});
@@ -84,8 +84,7 @@ static void lose_a_right_half(void) {
 }
 
 // Regression: the removal of the left half took the last copy of the right half with it.
-static void test_a_returning_node_keeps_a_lost_half(void **state) {
-    (void)state;
+TEST(test_a_returning_node_keeps_a_lost_half) {
     lose_a_right_half();
     struct node_ready ready = {0};
     node_ready_advance(&ready, fleet->nodes[1].core);
@@ -96,8 +95,7 @@ static void test_a_returning_node_keeps_a_lost_half(void **state) {
     expect_values((uint64_t[]){2, 1, 1, 2});
 }
 
-static void test_a_kept_copy_is_removed_when_the_quorum_returns(void **state) {
-    (void)state;
+TEST(test_a_kept_copy_is_removed_when_the_quorum_returns) {
     lose_a_right_half();
     lose(GONE({5}));
     AWAIT(fleet_replica(fleet, 1, LEFT) == NULL)
@@ -108,8 +106,7 @@ static void test_a_kept_copy_is_removed_when_the_quorum_returns(void **state) {
 }
 
 // The shard of key 3 needs node 1 for its quorum. There, RIGHT waits for LEFT, which is lost.
-static void test_a_kept_copy_blocks_no_quorum(void **state) {
-    (void)state;
+TEST(test_a_kept_copy_blocks_no_quorum) {
     begin();
     stop_node(1);
     merge(2, 3);
@@ -123,8 +120,7 @@ static void test_a_kept_copy_blocks_no_quorum(void **state) {
 
 // Regression: the former members of a kept replica counted as its quorum, so a node with a corrupt
 // data store discarded the last copy. After a split, only the right half is lost.
-static void test_a_last_copy_blocks_a_store_rebuild(void **state) {
-    (void)state;
+TEST(test_a_last_copy_blocks_a_store_rebuild) {
     for (uint32_t lost_key = 0; lost_key < 2; lost_key++) {
         begin();
         place(0, (uint32_t[]){1, 2, 3}, 0);
@@ -166,8 +162,7 @@ static void part_the_halves(void) {
 }
 
 // Regression: the snapshot of the left half erased the last copy of the right half.
-static void test_a_snapshot_leaves_the_other_half(void **state) {
-    (void)state;
+TEST(test_a_snapshot_leaves_the_other_half) {
     for (uint32_t ms = 0; ms < 2 * SECOND; ms += 10 * FLEET_STEP_MS + 3 * ms) {
         begin();
         stop_node(1);
@@ -187,8 +182,7 @@ static void test_a_snapshot_leaves_the_other_half(void **state) {
     }
 }
 
-static void test_a_remnant_is_removed_when_the_quorum_returns(void **state) {
-    (void)state;
+TEST(test_a_remnant_is_removed_when_the_quorum_returns) {
     begin();
     stop_node(1);
     part_the_halves();
@@ -205,8 +199,7 @@ static void test_a_remnant_is_removed_when_the_quorum_returns(void **state) {
 }
 
 // Node 1 has applied the first write, but has stored neither its row nor its commit index.
-static void test_a_remnant_has_what_only_the_log_shows(void **state) {
-    (void)state;
+TEST(test_a_remnant_has_what_only_the_log_shows) {
     begin();
     fleet->nodes[1].flushes = false;
     OK(fleet_put(fleet, 4, key(2), 3));
@@ -222,8 +215,7 @@ static void test_a_remnant_has_what_only_the_log_shows(void **state) {
 
 // Regression: a replica made way for one shard, and took the last copy of two others with it. The
 // shard between those needs node 1 for its quorum.
-static void test_a_snapshot_divides_a_remnant(void **state) {
-    (void)state;
+TEST(test_a_snapshot_divides_a_remnant) {
     begin();
     OK(fleet_put(fleet, 4, key(4), 1));
     fleet_run(fleet, 2 * SECOND);
@@ -244,8 +236,7 @@ static void test_a_snapshot_divides_a_remnant(void **state) {
 }
 
 // The snapshot is that of a union which has split again within the range that RIGHT had.
-static void test_a_merged_shard_leaves_a_remnant(void **state) {
-    (void)state;
+TEST(test_a_merged_shard_leaves_a_remnant) {
     begin();
     stop_node(1);
     merge(2, 3);
@@ -260,8 +251,7 @@ static void test_a_merged_shard_leaves_a_remnant(void **state) {
 }
 
 // Nodes 1 and 5 both miss the split, but node 5 has one more write.
-static void test_the_newer_remnant_is_recovered(void **state) {
-    (void)state;
+TEST(test_the_newer_remnant_is_recovered) {
     begin();
     place(3, (uint32_t[]){2, 3, 7}, 0);
     place(0, (uint32_t[]){1, 2, 4}, 5);
@@ -281,8 +271,7 @@ static void test_the_newer_remnant_is_recovered(void **state) {
 }
 
 // Regression: node 5 still had its replica, which was preferred to the newer remnants of node 1.
-static void test_a_remnant_beats_an_older_replica(void **state) {
-    (void)state;
+TEST(test_a_remnant_beats_an_older_replica) {
     begin();
     place(3, (uint32_t[]){2, 3, 7}, 0);
     place(0, (uint32_t[]){1, 2, 4}, 5);
@@ -305,8 +294,7 @@ static void test_a_remnant_beats_an_older_replica(void **state) {
     expect_values((uint64_t[]){3, 2, 3, 2});
 }
 
-static void test_a_remnant_is_erased_with_its_keyspace(void **state) {
-    (void)state;
+TEST(test_a_remnant_is_erased_with_its_keyspace) {
     begin();
     stop_node(1);
     part_the_halves();
@@ -331,8 +319,7 @@ static bool has_left(uint32_t node) {
 }
 
 // Regression: a node with only a remnant was decommissioned, so no recovery asked for its rows.
-static void test_a_remnant_delays_a_decommission(void **state) {
-    (void)state;
+TEST(test_a_remnant_delays_a_decommission) {
     begin();
     stop_node(1);
     part_the_halves();
@@ -353,8 +340,7 @@ static void test_a_remnant_delays_a_decommission(void **state) {
 }
 
 // The transaction commits after node 1 has stopped.
-static void test_a_remnant_aborts_what_was_prepared(void **state) {
-    (void)state;
+TEST(test_a_remnant_aborts_what_was_prepared) {
     begin();
     prepare();
     const struct shard_id left = {LEFT};
@@ -376,8 +362,7 @@ static void test_a_remnant_aborts_what_was_prepared(void **state) {
     }
 }
 
-static void test_a_joint_shard_needs_both_majorities(void **state) {
-    (void)state;
+TEST_WITH(test_a_joint_shard_needs_both_majorities, NULL, NULL) {
     const struct shard_descriptor shard = {
         .replica_count = 4,
         .replicas = {{.node = {1}, .role = SHARD_VOTER, .outgoing = true},
@@ -390,27 +375,6 @@ static void test_a_joint_shard_needs_both_majorities(void **state) {
     assert_false(node_hearing_has_majority(&(struct node_hearing){{1}, 1, {{4}}}, &shard));
 }
 
-int main(void) {
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_returning_node_keeps_the_last_copy),
-        TEST(test_a_pending_move_leaves_the_last_copy),
-        TEST(test_a_returning_node_keeps_a_merged_shard),
-        TEST(test_a_returning_node_keeps_a_lost_half),
-        TEST(test_a_kept_copy_is_removed_when_the_quorum_returns),
-        TEST(test_a_kept_copy_blocks_no_quorum),
-        TEST(test_a_last_copy_blocks_a_store_rebuild),
-        TEST(test_a_snapshot_leaves_the_other_half),
-        TEST(test_a_remnant_is_removed_when_the_quorum_returns),
-        TEST(test_a_remnant_has_what_only_the_log_shows),
-        TEST(test_a_snapshot_divides_a_remnant),
-        TEST(test_a_merged_shard_leaves_a_remnant),
-        TEST(test_the_newer_remnant_is_recovered),
-        TEST(test_a_remnant_beats_an_older_replica),
-        TEST(test_a_remnant_is_erased_with_its_keyspace),
-        TEST(test_a_remnant_delays_a_decommission),
-        TEST(test_a_remnant_aborts_what_was_prepared),
-        cmocka_unit_test(test_a_joint_shard_needs_both_majorities),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,14 +2,10 @@
 // Which moves may wait for the nodes that stay broken.
 #include "tests/sim/lasting.h"
 
+#include "tests/lib/test.h"
 #include "tests/sim/world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 // Nodes 1 to 3 are the voters.
 static bool may_wait(uint32_t keyspace, uint64_t epoch, uint64_t config_epoch, uint32_t broken) {
@@ -32,19 +28,11 @@ static bool may_wait(uint32_t keyspace, uint64_t epoch, uint64_t config_epoch, u
 }
 
 // A shard that has moved or split had a quorum, so the product must have given it up.
-static void test_only_a_home_that_never_had_a_quorum_may_wait(void **state) {
-    (void)state;
+TEST(test_only_a_home_that_never_had_a_quorum_may_wait) {
     const uint32_t home = shard_home_keyspace(2, 0);
     assert_true(may_wait(home, 1, 1, 0x3));
     assert_false(may_wait(home, 1, 1, 0x1));
     assert_false(may_wait(home, 1, 2, 0x3));
     assert_false(may_wait(home, 2, 1, 0x3));
     assert_false(may_wait(1, 1, 1, 0x3));
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_only_a_home_that_never_had_a_quorum_may_wait),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

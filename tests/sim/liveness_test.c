@@ -3,15 +3,11 @@
 #include "tests/sim/liveness.h"
 
 #include "dataplane/base/minmax.h"
+#include "tests/lib/test.h"
 #include "tests/sim/runner.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define SECOND UINT64_C(1000000000)
 enum { TICKS_PER_S = 100, DATA_SHARD = 16, TIMEOUT_S = 60, CHANGE_S = 30 };
@@ -75,34 +71,29 @@ static struct script busy_until(uint64_t done_s) {
     return (struct script){{DATA_SHARD}, LOG_ENTRY_COMMAND, 1, done_s, false};
 }
 
-static void test_slow_progress_passes(void **state) {
-    (void)state;
+TEST(test_slow_progress_passes) {
     expect((struct script){{DATA_SHARD}, LOG_ENTRY_COMMAND, SIM_STALL_S - 1, 100, false}, NULL,
            100);
 }
 
-static void test_a_temporary_stall_fails(void **state) {
-    (void)state;
+TEST(test_a_temporary_stall_fails) {
     expect((struct script){{DATA_SHARD}, LOG_ENTRY_COMMAND, SIM_STALL_S + 1, 100, false},
            "no progress", SIM_STALL_S);
 }
 
-static void test_elections_and_reports_are_not_progress(void **state) {
-    (void)state;
+TEST(test_elections_and_reports_are_not_progress) {
     expect((struct script){{DATA_SHARD}, LOG_ENTRY_EMPTY, 1, 100, false}, "no progress",
            SIM_STALL_S);
     expect((struct script){SHARD_CATALOG, LOG_ENTRY_COMMAND, 1, 100, false}, "no progress",
            SIM_STALL_S);
 }
 
-static void test_repeated_work_is_not_progress(void **state) {
-    (void)state;
+TEST(test_repeated_work_is_not_progress) {
     expect((struct script){{DATA_SHARD}, LOG_ENTRY_COMMAND, 1, 100, true}, "no progress",
            SIM_STALL_S + 1);
 }
 
-static void test_endless_work_is_a_livelock(void **state) {
-    (void)state;
+TEST(test_endless_work_is_a_livelock) {
     expect((struct script){{DATA_SHARD}, LOG_ENTRY_COMMAND, 1, SIM_LIVELOCK_S + 1, false},
            "livelock", SIM_LIVELOCK_S);
 }
@@ -116,15 +107,13 @@ static uint64_t pending_at_first(struct sim_world *self) {
     return self->now_ns < CHANGE_S * SECOND + SECOND / 2 ? TIMEOUT_S * SECOND : 0;
 }
 
-static void test_a_timeout_excuses_silence_for_its_length(void **state) {
-    (void)state;
+TEST(test_a_timeout_excuses_silence_for_its_length) {
     const struct sim_wait wait = {.pending_timeout_ns = always_pending};
     expect_with(wait, silent_until(TIMEOUT_S), NULL, TIMEOUT_S);
     expect_with(wait, silent_until(100), "no progress", TIMEOUT_S + SIM_STALL_S);
 }
 
-static void test_a_timeout_excuses_silence_only_while_pending(void **state) {
-    (void)state;
+TEST(test_a_timeout_excuses_silence_only_while_pending) {
     const struct sim_wait wait = {.pending_timeout_ns = pending_at_first};
     expect_with(wait, silent_until(TIMEOUT_S), "no progress", CHANGE_S + SIM_STALL_S);
 }
@@ -133,8 +122,7 @@ static uint64_t rising_at_first(struct sim_world *self) {
     return min_u64(self->now_ns / SECOND, CHANGE_S);
 }
 
-static void test_load_does_not_hide_a_stall(void **state) {
-    (void)state;
+TEST(test_load_does_not_hide_a_stall) {
     const struct sim_wait wait = {.under_load = true, .progress = rising_at_first};
     expect_with(wait, busy_until(100), "no progress", CHANGE_S + SIM_STALL_S);
 }
@@ -143,8 +131,7 @@ static void run_a_second(struct sim_world *self) {
     (void)sim_world_until(self, SECOND, is_done);
 }
 
-static void test_a_wait_in_steps_has_the_same_limits(void **state) {
-    (void)state;
+TEST(test_a_wait_in_steps_has_the_same_limits) {
     const struct sim_wait wait = {.step = run_a_second};
     expect_with(wait, busy_until(100), NULL, 100);
     expect_with(wait, silent_until(100), "no progress", SIM_STALL_S + 1);
@@ -152,8 +139,7 @@ static void test_a_wait_in_steps_has_the_same_limits(void **state) {
 }
 
 // Real nodes keep campaigning, but no message arrives in time.
-static void test_a_cluster_without_a_quorum_stalls(void **state) {
-    (void)state;
+TEST(test_a_cluster_without_a_quorum_stalls) {
     struct sim_plan plan;
     struct sim_run_report report;
     sim_plan_draw(&plan, SIM_PLAN_CURRENT, 1, 0);
@@ -165,8 +151,7 @@ static void test_a_cluster_without_a_quorum_stalls(void **state) {
 }
 
 // Regression: watchers kept some distant shard renewing at every instant, so the run never ended.
-static void test_renewals_for_distant_watchers_are_no_stall(void **state) {
-    (void)state;
+TEST(test_renewals_for_distant_watchers_are_no_stall) {
     struct sim_plan plan;
     struct sim_run_report report;
     sim_plan_draw(&plan, SIM_PLAN_CURRENT, 1, 0);
@@ -176,21 +161,4 @@ static void test_renewals_for_distant_watchers_are_no_stall(void **state) {
     sim_runner_run(&(struct sim_runner){.silent = true}, &plan, &report);
     assert_string_equal(report.result.failure, "");
     assert_true(report.passed);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_slow_progress_passes),
-        cmocka_unit_test(test_a_temporary_stall_fails),
-        cmocka_unit_test(test_elections_and_reports_are_not_progress),
-        cmocka_unit_test(test_repeated_work_is_not_progress),
-        cmocka_unit_test(test_endless_work_is_a_livelock),
-        cmocka_unit_test(test_a_timeout_excuses_silence_for_its_length),
-        cmocka_unit_test(test_a_timeout_excuses_silence_only_while_pending),
-        cmocka_unit_test(test_load_does_not_hide_a_stall),
-        cmocka_unit_test(test_a_wait_in_steps_has_the_same_limits),
-        cmocka_unit_test(test_a_cluster_without_a_quorum_stalls),
-        cmocka_unit_test(test_renewals_for_distant_watchers_are_no_stall),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,11 +2,9 @@
 // Each case changes a correct history: a deposit of 100, then a withdrawal of 30.
 #include "tests/sim/merge_checker.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
+#include "tests/lib/test.h"
 
-#include <cmocka.h>
+#include <stddef.h>
 
 static const struct merge_history correct = {
     {{100, 0, INT64_MAX, .begin_ns = 10, .end_ns = 20, .commit_ts = 15, .answer = MERGE_OK},
@@ -14,8 +12,7 @@ static const struct merge_history correct = {
     .count = 2,
     .final = 70};
 
-static void test_checker_rejects_wrong_commits(void **state) {
-    (void)state;
+TEST(test_checker_rejects_wrong_commits) {
     assert_null(merge_history_check(&correct));
     struct merge_history wrong[] = {correct, correct, correct, correct, correct};
     wrong[0].final = 100;
@@ -29,8 +26,7 @@ static void test_checker_rejects_wrong_commits(void **state) {
     }
 }
 
-static void test_checker_accepts_a_refusal_only_during_the_deposit(void **state) {
-    (void)state;
+TEST(test_checker_accepts_a_refusal_only_during_the_deposit) {
     struct merge_history history = correct;
     history.ops[1].commit_ts = 0;
     history.ops[1].answer = MERGE_OUT_OF_BOUNDS;
@@ -42,8 +38,7 @@ static void test_checker_accepts_a_refusal_only_during_the_deposit(void **state)
     assert_non_null(merge_history_check(&history));
 }
 
-static void test_checker_rejects_a_refusal_for_an_aborted_or_later_merge(void **state) {
-    (void)state;
+TEST(test_checker_rejects_a_refusal_for_an_aborted_or_later_merge) {
     struct merge_history history = correct;
     history.ops[history.count++] = (struct merge_op){
         -80, 0, INT64_MAX, .begin_ns = 21, .end_ns = 29, .answer = MERGE_OUT_OF_BOUNDS};
@@ -56,8 +51,7 @@ static void test_checker_rejects_a_refusal_for_an_aborted_or_later_merge(void **
     assert_non_null(merge_history_check(&history));
 }
 
-static void test_checker_follows_expiry_and_returned_values(void **state) {
-    (void)state;
+TEST(test_checker_follows_expiry_and_returned_values) {
     struct merge_history expiring = correct;
     expiring.ops[0].ttl = 21;
     expiring.ops[1].returns = true;
@@ -72,14 +66,4 @@ static void test_checker_follows_expiry_and_returned_values(void **state) {
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         assert_non_null(merge_history_check(&wrong[i]));
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_checker_rejects_wrong_commits),
-        cmocka_unit_test(test_checker_follows_expiry_and_returned_values),
-        cmocka_unit_test(test_checker_accepts_a_refusal_only_during_the_deposit),
-        cmocka_unit_test(test_checker_rejects_a_refusal_for_an_aborted_or_later_merge),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

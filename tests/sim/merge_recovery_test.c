@@ -7,16 +7,12 @@
 #include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_range.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet_recovery.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define LOW      SLICE_LITERAL("\0\0\0\1a")
 #define HIGH     SLICE_LITERAL("\0\0\0\1\xf0")
@@ -65,6 +61,8 @@ static int teardown(void **state) {
     fleet = NULL;
     return 0;
 }
+
+TEST_FIXTURE(NULL, teardown);
 
 static void begin(void) {
     (void)teardown(NULL);
@@ -168,8 +166,7 @@ static void expect_refusal(uint64_t shard, struct catalog_gone gone, const char 
     if (strstr(plan.result.message, words) == NULL) { fail_msg("%s", plan.result.message); }
 }
 
-static void test_recovery_at_any_step_of_a_merge(void **state) {
-    (void)state;
+TEST(test_recovery_at_any_step_of_a_merge) {
     uint32_t finished = 0;
     for (uint32_t i = 0; i < 4 * MERGE_STEPS; i++) {
         begin();
@@ -184,8 +181,7 @@ static void test_recovery_at_any_step_of_a_merge(void **state) {
     assert_in_range(finished, 1, 4 * MERGE_STEPS - 1);
 }
 
-static void test_recovery_undoes_a_cede_that_no_node_has(void **state) {
-    (void)state;
+TEST(test_recovery_undoes_a_cede_that_no_node_has) {
     begin();
     start_merge(RIGHT);
     fleet->nodes[1].deaf_to = 4;
@@ -197,8 +193,7 @@ static void test_recovery_undoes_a_cede_that_no_node_has(void **state) {
     expect_healthy(1);
 }
 
-static void test_a_survivor_with_only_the_absorb_is_refused(void **state) {
-    (void)state;
+TEST(test_a_survivor_with_only_the_absorb_is_refused) {
     begin();
     start_merge(RIGHT);
     AWAIT(replica_has_merge_ahead(fleet_replica(fleet, 1, LEFT)))
@@ -207,8 +202,7 @@ static void test_a_survivor_with_only_the_absorb_is_refused(void **state) {
     expect_refusal(LEFT, GONE, "no up-to-date replica of shard 17");
 }
 
-static void test_a_survivor_without_a_reported_absorb_is_refused(void **state) {
-    (void)state;
+TEST(test_a_survivor_without_a_reported_absorb_is_refused) {
     begin();
     start_merge(LEFT);
     AWAIT(listed(2, RIGHT) == NULL)
@@ -217,8 +211,7 @@ static void test_a_survivor_without_a_reported_absorb_is_refused(void **state) {
 }
 
 // Node 4 has absorbed RIGHT but cannot report it, and node 1 still has a stale replica.
-static void test_an_absorbed_shard_is_not_recovered(void **state) {
-    (void)state;
+TEST(test_an_absorbed_shard_is_not_recovered) {
     begin();
     start_merge(RIGHT);
     fleet->nodes[1].deaf_to = 4;
@@ -256,8 +249,7 @@ static struct outcome rebuild(uint32_t crash_ms) {
     return outcome;
 }
 
-static void test_rebuild_at_any_step_of_a_merge(void **state) {
-    (void)state;
+TEST(test_rebuild_at_any_step_of_a_merge) {
     for (uint32_t i = 0; i < 2 * MERGE_STEPS; i++) {
         begin();
         start_merge(0);
@@ -269,8 +261,7 @@ static void test_rebuild_at_any_step_of_a_merge(void **state) {
 }
 
 // Writes to the merged shard survive only if node 1 has both entries, and the plan says so.
-static void test_rebuild_with_a_log_that_lags(void **state) {
-    (void)state;
+TEST(test_rebuild_with_a_log_that_lags) {
     const uint64_t missed[] = {SHARD_CATALOG.v, LEFT, RIGHT};
     for (uint32_t i = 0; i < 3 * 8; i++) {
         begin();
@@ -293,8 +284,7 @@ static void drop_left_replica(void) {
 }
 
 // Node 1 learns of the merge only when it commits the catalog's log.
-static void test_rebuild_keeps_a_right_shard_without_its_left(void **state) {
-    (void)state;
+TEST(test_rebuild_keeps_a_right_shard_without_its_left) {
     begin();
     start_merge(RIGHT);
     drop_left_replica();
@@ -313,8 +303,7 @@ static uint32_t unabsorbed(void) {
     return survey.unabsorbed.count;
 }
 
-static void test_a_ceded_shard_without_its_left_serves_again(void **state) {
-    (void)state;
+TEST(test_a_ceded_shard_without_its_left_serves_again) {
     begin();
     start_merge(0);
     drop_left_replica();
@@ -329,8 +318,7 @@ static void test_a_ceded_shard_without_its_left_serves_again(void **state) {
 
 // --- Readiness ---
 
-static void test_a_merge_hides_no_lagging_replica(void **state) {
-    (void)state;
+TEST(test_a_merge_hides_no_lagging_replica) {
     begin();
     OK(fleet_keyspace(fleet, "other", 1));
     fleet_run(fleet, SECOND);
@@ -346,20 +334,6 @@ static void test_a_merge_hides_no_lagging_replica(void **state) {
     assert_int_equal(ready.step, NODE_READY_REPLICAS);
 }
 
-int main(void) {
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-#define TEST(name) cmocka_unit_test_teardown(name, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_recovery_at_any_step_of_a_merge),
-        TEST(test_recovery_undoes_a_cede_that_no_node_has),
-        TEST(test_a_survivor_with_only_the_absorb_is_refused),
-        TEST(test_a_survivor_without_a_reported_absorb_is_refused),
-        TEST(test_an_absorbed_shard_is_not_recovered),
-        TEST(test_rebuild_at_any_step_of_a_merge),
-        TEST(test_rebuild_with_a_log_that_lags),
-        TEST(test_rebuild_keeps_a_right_shard_without_its_left),
-        TEST(test_a_ceded_shard_without_its_left_serves_again),
-        TEST(test_a_merge_hides_no_lagging_replica),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,15 +5,11 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_range.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/merge_fixture.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 // Node 3 misses the CEDE, and is partitioned as its snapshot begins. Node 2 has missed the ABSORB.
 static void interrupt_the_first_snapshot(void) {
@@ -29,9 +25,10 @@ static void interrupt_the_first_snapshot(void) {
     fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // Node 2 cannot wait until node 3 returns, because the quorum needs it.
-static void test_an_unreachable_receiver_does_not_block_the_next_snapshot(void **state) {
-    (void)state;
+TEST(test_an_unreachable_receiver_does_not_block_the_next_snapshot) {
     interrupt_the_first_snapshot();
     AWAIT(left_epoch(2) == 2)
     fleet_run(fleet, 2 * SECOND);
@@ -40,8 +37,7 @@ static void test_an_unreachable_receiver_does_not_block_the_next_snapshot(void *
 }
 
 // Node 3 has the second copy of the left shard, and node 2 that of the right one.
-static void test_two_interrupted_snapshots_erase_no_copy(void **state) {
-    (void)state;
+TEST(test_two_interrupted_snapshots_erase_no_copy) {
     interrupt_the_first_snapshot();
     AWAIT(frontiers(2, LEFT).snapshot_in)
     fleet->nodes[1].side = 1;
@@ -68,8 +64,7 @@ static bool has_logged_split(uint32_t node, uint64_t shard) {
 
 // Node 2 has the SPLIT, but never hears that it committed. Node 3 gets only the left half from
 // node 1, which then dies, and sends that half on to node 2.
-static void test_a_snapshot_of_the_left_half_proves_the_split(void **state) {
-    (void)state;
+TEST(test_a_snapshot_of_the_left_half_proves_the_split) {
     trim_eagerly();
     merge();
     fleet_stop(fleet, 3);
@@ -101,8 +96,7 @@ static void test_a_snapshot_of_the_left_half_proves_the_split(void **state) {
 
 // Node 3 lacks the right shard. If its acknowledgment committed the SPLIT, it would get a snapshot
 // of the left half alone, and so would node 2.
-static void test_a_voter_without_the_union_commits_no_split(void **state) {
-    (void)state;
+TEST(test_a_voter_without_the_union_commits_no_split) {
     fleet->nodes[2].deaf_to_shard = LEFT;
     fleet->nodes[3].deaf_to_shard = RIGHT;
     propose_cede();
@@ -144,8 +138,7 @@ static uint64_t stored_versions(uint32_t node) {
 }
 
 // As when a crash undoes a SPLIT in the data store, after the right half has left the node.
-static void test_a_split_erases_a_right_half_that_was_removed(void **state) {
-    (void)state;
+TEST(test_a_split_erases_a_right_half_that_was_removed) {
     assert_int_equal(fleet_put(fleet, 1, MIDDLE, 7), STATUS_OK);
     fleet_run(fleet, SECOND);
     const uint64_t versions = stored_versions(3);
@@ -177,8 +170,7 @@ static void expect_both_without_node_1(uint64_t value) {
 
 // Regression: proofs were matched only against the disk. If a SPLIT was unreadable there, the
 // snapshot erased the right half, although the entry was still in memory.
-static void test_a_split_is_proven_despite_a_bad_sector(void **state) {
-    (void)state;
+TEST(test_a_split_is_proven_despite_a_bad_sector) {
     trim_eagerly();
     merge();
     fleet_stop(fleet, 3);
@@ -235,20 +227,17 @@ static void merge_shards_of_different_survivors(bool right_splits) {
     expect_both_without_node_1(2);
 }
 
-static void test_the_right_replica_waits_for_a_neighbor_to_open(void **state) {
-    (void)state;
+TEST(test_the_right_replica_waits_for_a_neighbor_to_open) {
     merge_shards_of_different_survivors(false);
 }
 
 // The shard of HIGH is merged away before node 3 hears of it.
-static void test_an_absorb_opens_a_right_replica_that_never_existed(void **state) {
-    (void)state;
+TEST(test_an_absorb_opens_a_right_replica_that_never_existed) {
     merge_shards_of_different_survivors(true);
 }
 
 // Node 2 never hears that the SPLIT of RIGHT committed, and a snapshot of LEFT then replaces RIGHT.
-static void test_a_union_proves_the_latest_splits_of_both_shards(void **state) {
-    (void)state;
+TEST(test_a_union_proves_the_latest_splits_of_both_shards) {
     trim_eagerly();
     lead(RIGHT, 1);
     for (int i = 0; i < 65; i++) {  // more than a list of proofs holds
@@ -307,8 +296,7 @@ static void overflow_the_proofs(void) {
     truncate_log_of(LOW);
 }
 
-static void test_an_old_split_is_proven_without_the_right_half(void **state) {
-    (void)state;
+TEST(test_an_old_split_is_proven_without_the_right_half) {
     miss_the_commit_of_a_split();
     overflow_the_proofs();
     assert_int_equal(frontiers(3, THIRD).applied, 0);
@@ -317,8 +305,7 @@ static void test_an_old_split_is_proven_without_the_right_half(void **state) {
     expect_both_without_node_1(2);
 }
 
-static void test_an_old_split_is_proven_by_the_only_node_with_the_right_half(void **state) {
-    (void)state;
+TEST(test_an_old_split_is_proven_by_the_only_node_with_the_right_half) {
     miss_the_commit_of_a_split();
     overflow_the_proofs();
     fleet_start(fleet, 2);
@@ -334,8 +321,7 @@ static bool is_catalog_or_third(enum peer_message_type type, struct slice body) 
 
 // Regression: a node dropped an old proof if the right half looked healthy to it, although that
 // half could still depend on the voter that had missed the commit.
-static void test_a_snapshot_waits_until_the_catalog_proves_an_old_split(void **state) {
-    (void)state;
+TEST(test_a_snapshot_waits_until_the_catalog_proves_an_old_split) {
     miss_the_commit_of_a_split();
     fleet->drops = NULL;
     AWAIT(frontiers(3, THIRD).applied > 0)
@@ -353,8 +339,7 @@ static void test_a_snapshot_waits_until_the_catalog_proves_an_old_split(void **s
 
 // Regression: the left half moved away from a voter that had missed the commit. No snapshot offer
 // reached it, and it erased the second copy of the right half along with its left replica.
-static void test_a_removed_replica_first_applies_a_split_that_the_catalog_proves(void **state) {
-    (void)state;
+TEST(test_a_removed_replica_first_applies_a_split_that_the_catalog_proves) {
     miss_the_commit_of_a_split();
     assert_int_equal(fleet_join(fleet, 1), 4);
     fleet_run(fleet, 3 * SECOND);
@@ -402,48 +387,14 @@ static void inherit_a_split(uint32_t proposer) {
     expect_both_without_node_1(2);
 }
 
-static void test_a_reelected_leader_commits_no_split_alone(void **state) {
-    (void)state;
+TEST(test_a_reelected_leader_commits_no_split_alone) {
     inherit_a_split(1);
 }
 
-static void test_a_new_leader_commits_no_split_alone(void **state) {
-    (void)state;
+TEST(test_a_new_leader_commits_no_split_alone) {
     inherit_a_split(2);
 }
 
-int main(void) {
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(
-            test_an_unreachable_receiver_does_not_block_the_next_snapshot, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_two_interrupted_snapshots_erase_no_copy, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_snapshot_of_the_left_half_proves_the_split, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_split_is_proven_despite_a_bad_sector, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_voter_without_the_union_commits_no_split, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_the_right_replica_waits_for_a_neighbor_to_open, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_an_absorb_opens_a_right_replica_that_never_existed,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_union_proves_the_latest_splits_of_both_shards, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_an_old_split_is_proven_without_the_right_half, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_snapshot_waits_until_the_catalog_proves_an_old_split,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            test_a_removed_replica_first_applies_a_split_that_the_catalog_proves, setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            test_an_old_split_is_proven_by_the_only_node_with_the_right_half, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_reelected_leader_commits_no_split_alone, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_split_erases_a_right_half_that_was_removed, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_new_leader_commits_no_split_alone, setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,16 +3,12 @@
 #include "controlplane/catalog/catalog_orders.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 #include "txn/gateway/gateway_partial.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define MS  UINT64_C(1000000)
 #define ANY ((struct command_snapshot){.consistency = COMMAND_ANY})
@@ -128,6 +124,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(NULL, teardown);
+
 // Returns a node that leads, or follows, the first shard.
 static uint32_t find_node(bool leads) {
     uint32_t node = 3;
@@ -147,8 +145,7 @@ static void expect_snapshot_after(uint64_t wall_us) {
     assert_in_range(hlc_wall_us(reader.result.certificate.timestamp), wall_us, UINT64_MAX);
 }
 
-static void test_followers_of_idle_shards_serve_fresh_reads(void **state) {
-    (void)state;
+TEST(test_followers_of_idle_shards_serve_fresh_reads) {
     create(3, AGE_MS);
     uint64_t before = applied();
     for (uint32_t i = 0; i < 200; i++) {
@@ -164,8 +161,7 @@ static void test_followers_of_idle_shards_serve_fresh_reads(void **state) {
     assert_int_equal(applied(), before);
 }
 
-static void test_a_partitioned_replica_refuses_once_it_is_too_old(void **state) {
-    (void)state;
+TEST(test_a_partitioned_replica_refuses_once_it_is_too_old) {
     create(3, AGE_MS);
     const struct command_snapshot past = {COMMAND_AT, .at = writer.result.certificate.timestamp};
     const struct command_snapshot lax = {COMMAND_BOUNDED, .staleness_us = 3600000000};
@@ -183,8 +179,7 @@ static void test_a_partitioned_replica_refuses_once_it_is_too_old(void **state) 
     }
 }
 
-static void test_a_wall_clock_that_stops_does_not_hide_a_partition(void **state) {
-    (void)state;
+TEST(test_a_wall_clock_that_stops_does_not_hide_a_partition) {
     create(3, AGE_MS);
     const uint32_t node = find_node(false);
     fleet->nodes[node].side = 1;
@@ -195,8 +190,7 @@ static void test_a_wall_clock_that_stops_does_not_hide_a_partition(void **state)
     assert_int_equal(read_keys(node, 1, ANY, 0), STATUS_DEADLINE_EXCEEDED);
 }
 
-static void test_a_follower_with_a_wrong_clock_asks_the_leader(void **state) {
-    (void)state;
+TEST(test_a_follower_with_a_wrong_clock_asks_the_leader) {
     create(3, AGE_MS);
     const uint32_t node = find_node(false);
     fleet->nodes[node].wall_offset_us = -3600000000;
@@ -206,8 +200,7 @@ static void test_a_follower_with_a_wrong_clock_asks_the_leader(void **state) {
 }
 
 // As when all machines were suspended, which stops their monotonic clocks.
-static void test_the_age_also_counts_by_the_wall_clock(void **state) {
-    (void)state;
+TEST(test_the_age_also_counts_by_the_wall_clock) {
     create(3, 60000);
     for (uint32_t node = 1; node <= 3; node++) {
         fleet->nodes[node].wall_offset_us = 100000000;
@@ -217,8 +210,7 @@ static void test_the_age_also_counts_by_the_wall_clock(void **state) {
     expect_snapshot_after(fleet_true_time_us(fleet) + 40000000);
 }
 
-static void test_an_old_session_token_reads_recent_data(void **state) {
-    (void)state;
+TEST(test_an_old_session_token_reads_recent_data) {
     create(3, AGE_MS);
     const struct command_snapshot session = {COMMAND_SESSION,
                                              .at_least = writer.result.certificate.timestamp};
@@ -239,8 +231,7 @@ static void add_read_replica(void) {
     fleet_run(fleet, 10000);
 }
 
-static void test_a_gateway_uses_the_read_replica_of_its_region(void **state) {
-    (void)state;
+TEST(test_a_gateway_uses_the_read_replica_of_its_region) {
     create(3, 0);
     add_read_replica();
     assert_int_equal(fleet_join(fleet, 1), 5);
@@ -291,8 +282,7 @@ static enum status pin(uint32_t node) {
 }
 
 // Regression: cross-shard reads demanded a snapshot within half the retention period.
-static void test_a_read_replica_serves_throughout_a_long_partition(void **state) {
-    (void)state;
+TEST(test_a_read_replica_serves_throughout_a_long_partition) {
     create(3, 0);
     add_read_replica();
     set_retention();
@@ -314,8 +304,7 @@ static void test_a_read_replica_serves_throughout_a_long_partition(void **state)
     }
 }
 
-static void test_no_scan_begins_at_a_snapshot_that_a_shard_has_dropped(void **state) {
-    (void)state;
+TEST(test_no_scan_begins_at_a_snapshot_that_a_shard_has_dropped) {
     create(3, 0);
     set_retention();
     keep_one_shard_busy();
@@ -330,8 +319,7 @@ static void test_no_scan_begins_at_a_snapshot_that_a_shard_has_dropped(void **st
 }
 
 // on_done checks that all rows are from the same transaction.
-static void test_partial_reads_are_consistent_under_random_partitions(void **state) {
-    (void)state;
+TEST(test_partial_reads_are_consistent_under_random_partitions) {
     static const enum command_consistency levels[] = {COMMAND_STRONG, COMMAND_STRICT, COMMAND_ANY};
     create(5, AGE_MS);
     struct prng prng;
@@ -361,21 +349,6 @@ static void test_partial_reads_are_consistent_under_random_partitions(void **sta
     }
 }
 
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_a_gateway_uses_the_read_replica_of_its_region, teardown),
-        cmocka_unit_test_teardown(test_a_read_replica_serves_throughout_a_long_partition, teardown),
-        cmocka_unit_test_teardown(test_no_scan_begins_at_a_snapshot_that_a_shard_has_dropped,
-                                  teardown),
-        cmocka_unit_test_teardown(test_followers_of_idle_shards_serve_fresh_reads, teardown),
-        cmocka_unit_test_teardown(test_a_partitioned_replica_refuses_once_it_is_too_old, teardown),
-        cmocka_unit_test_teardown(test_a_wall_clock_that_stops_does_not_hide_a_partition, teardown),
-        cmocka_unit_test_teardown(test_a_follower_with_a_wrong_clock_asks_the_leader, teardown),
-        cmocka_unit_test_teardown(test_the_age_also_counts_by_the_wall_clock, teardown),
-        cmocka_unit_test_teardown(test_an_old_session_token_reads_recent_data, teardown),
-        cmocka_unit_test_teardown(test_partial_reads_are_consistent_under_random_partitions,
-                                  teardown),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

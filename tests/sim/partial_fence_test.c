@@ -2,15 +2,10 @@
 // A keyspace of which an interrupted restore has fenced only the first shard.
 #include "dataplane/obs/log.h"
 #include "dataplane/shard/shard_keyspace.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 #include "txn/command/command_retain.h"
 #include "txn/watch/watch.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 #define LOW  slice_make((uint8_t[]){mode, 0, 0, 1, 'a'}, 5)
 #define HIGH slice_make((uint8_t[]){mode, 0, 0, 1, 0xf0}, 5)  // in the second shard
@@ -85,27 +80,20 @@ static void assert_watch_waits(struct hlc_ts origin_min) {
 }
 
 // Regression: it ended as too old, although it had asked for no history.
-static void test_a_watch_from_now_waits_for_a_partial_fence(void **state) {
-    (void)state;
+TEST(test_a_watch_from_now_waits_for_a_partial_fence) {
     begin_restore(0);
     collect_second_shard();
     assert_watch_waits(now());
 }
 
 // Regression: it started at the fence, before a commit that had been acknowledged.
-static void test_a_strict_watch_waits_for_a_restore(void **state) {
-    (void)state;
+TEST(test_a_strict_watch_waits_for_a_restore) {
     begin_restore(SHARD_STRICT_TAG);
     const struct hlc_ts sent = now();
     assert_int_equal(fleet_put(fleet, 1, HIGH, 1), STATUS_OK);
     assert_watch_waits(sent);
 }
 
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_watch_from_now_waits_for_a_partial_fence),
-        cmocka_unit_test(test_a_strict_watch_waits_for_a_restore),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

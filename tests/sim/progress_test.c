@@ -12,15 +12,11 @@
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_range.h"
 #include "dataplane/replica/replica_resign.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define LOW  SLICE_LITERAL("\0\0\0\1a")
 #define HIGH SLICE_LITERAL("\0\0\0\1\xf0")
@@ -125,11 +121,12 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // --- A broken link ---
 
 // Regression: the left leader's replica of RIGHT never saw the CEDE, so its keys were unavailable.
-static void test_a_merge_finishes_across_a_broken_link(void **state) {
-    (void)state;
+TEST(test_a_merge_finishes_across_a_broken_link) {
     struct codec_writer w = fleet_writer(fleet);
     catalog_plan_merge_encode(&w, (struct shard_id){RIGHT}, 1);
     order();
@@ -139,16 +136,14 @@ static void test_a_merge_finishes_across_a_broken_link(void **state) {
     expect_service();
 }
 
-static void test_decommissioning_finishes_across_a_broken_link(void **state) {
-    (void)state;
+TEST(test_decommissioning_finishes_across_a_broken_link) {
     set(CATALOG_KEY_CATALOG_GROW_AFTER_MS, 0);
     join();
     break_link(1, 4);
     decommission(2);
 }
 
-static void test_a_stopped_node_is_no_broken_link(void **state) {
-    (void)state;
+TEST(test_a_stopped_node_is_no_broken_link) {
     join();
     fleet_stop(fleet, 2);
     fleet_run(fleet, 3 * SECOND);
@@ -166,8 +161,7 @@ static bool names_the_link(void *ctx, const struct operations_difference *differ
 }
 
 // Regression: the node left, and its peers were partitioned.
-static void test_decommissioning_waits_for_a_link_that_only_this_node_bypasses(void **state) {
-    (void)state;
+TEST(test_decommissioning_waits_for_a_link_that_only_this_node_bypasses) {
     join();
     break_link(1, 2);
     break_link(1, 3);
@@ -187,8 +181,7 @@ static void test_decommissioning_waits_for_a_link_that_only_this_node_bypasses(v
     expect_service();
 }
 
-static void test_a_one_way_failure_is_bypassed_until_it_heals(void **state) {
-    (void)state;
+TEST(test_a_one_way_failure_is_bypassed_until_it_heals) {
     assert_int_equal(fleet->sent[PEER_LINKS], 0);
     fleet->nodes[1].broken_links = 1U << 2;
     fleet_run(fleet, 3 * SECOND);
@@ -201,8 +194,7 @@ static void test_a_one_way_failure_is_bypassed_until_it_heals(void **state) {
     assert_int_equal(fleet->sent[PEER_LINKS] + fleet->sent[PEER_DETOUR], 0);
 }
 
-static void test_a_detour_survives_failures_and_restarts(void **state) {
-    (void)state;
+TEST(test_a_detour_survives_failures_and_restarts) {
     join();
     break_link(1, 2);
     AWAIT(link_of(1, 2).via.v != 0)
@@ -216,8 +208,7 @@ static void test_a_detour_survives_failures_and_restarts(void **state) {
 }
 
 // Regression: two nodes of one region kept talking through another region.
-static void test_a_detour_moves_to_a_much_nearer_node(void **state) {
-    (void)state;
+TEST(test_a_detour_moves_to_a_much_nearer_node) {
     break_link(1, 2);
     AWAIT(link_of(1, 2).via.v == 3)
     fleet->nodes[3].delay_ms = 10;
@@ -229,15 +220,13 @@ static void test_a_detour_moves_to_a_much_nearer_node(void **state) {
     expect_service();
 }
 
-static void test_a_failed_node_gets_no_detour(void **state) {
-    (void)state;
+TEST(test_a_failed_node_gets_no_detour) {
     fleet_stop(fleet, 2);
     fleet_run(fleet, 5 * SECOND);
     assert_int_equal(fleet->sent[PEER_DETOUR], 0);
 }
 
-static void test_detours_can_be_turned_off(void **state) {
-    (void)state;
+TEST(test_detours_can_be_turned_off) {
     set(CATALOG_KEY_DETOURS, 0);
     break_link(1, 2);
     fleet_run(fleet, 5 * SECOND);
@@ -258,8 +247,7 @@ static enum status receive_envelope(uint32_t origin, uint32_t origin_boot, uint3
                                 buf_slice(&fleet->payload));
 }
 
-static void test_an_envelope_connects_only_the_latest_boots(void **state) {
-    (void)state;
+TEST(test_an_envelope_connects_only_the_latest_boots) {
     fleet_stop(fleet, 1);
     fleet_start(fleet, 1);
     assert_int_equal(receive_envelope(2, 5, 1, 2), STATUS_CORRUPT);
@@ -268,8 +256,7 @@ static void test_an_envelope_connects_only_the_latest_boots(void **state) {
 }
 
 // Regression: only reports and envelopes revealed a restart, and a working link carries neither.
-static void test_an_envelope_cannot_revive_a_superseded_boot(void **state) {
-    (void)state;
+TEST(test_an_envelope_cannot_revive_a_superseded_boot) {
     fleet_stop(fleet, 2);
     fleet_start(fleet, 2);
     fleet_run(fleet, SECOND);
@@ -277,8 +264,7 @@ static void test_an_envelope_cannot_revive_a_superseded_boot(void **state) {
     assert_int_equal(receive_envelope(2, 2, 1, 1), STATUS_CORRUPT);
 }
 
-static void test_an_envelope_is_forwarded_only_once(void **state) {
-    (void)state;
+TEST(test_an_envelope_is_forwarded_only_once) {
     assert_int_equal(receive_envelope(4, 1, 2, 1), STATUS_CORRUPT);
     assert_int_equal(fleet->sent[PEER_DETOUR], 0);
     assert_int_equal(receive_envelope(3, 1, 2, 1), STATUS_OK);
@@ -288,8 +274,7 @@ static void test_an_envelope_is_forwarded_only_once(void **state) {
 // --- Broken nodes ---
 
 // Regression: neither shard could add the other's dead voter, so the ceded range was unavailable.
-static void test_a_merge_finishes_if_each_shard_loses_another_voter(void **state) {
-    (void)state;
+TEST(test_a_merge_finishes_if_each_shard_loses_another_voter) {
     set(CATALOG_KEY_NODES_DEAD_AFTER_MS, 5000);
     set(CATALOG_KEY_NODES_DEAD_AFTER_MANY_MS, 5000);
     join();
@@ -352,16 +337,14 @@ static void expect_merge_without(uint32_t dead, uint32_t right_leader) {
     assert_null(fleet_replica(fleet, 2, RIGHT));
 }
 
-static void test_a_merge_finishes_if_the_right_leader_lacks_the_left_shard(void **state) {
-    (void)state;
+TEST(test_a_merge_finishes_if_the_right_leader_lacks_the_left_shard) {
     join();
     move_left("134");
     run_low_on_space(2);
     expect_merge_without(4, 2);
 }
 
-static void test_a_merge_finishes_if_the_left_leader_lacks_the_right_shard(void **state) {
-    (void)state;
+TEST(test_a_merge_finishes_if_the_left_leader_lacks_the_right_shard) {
     join();
     move_left("134");
     lead(RIGHT, 3);
@@ -371,8 +354,7 @@ static void test_a_merge_finishes_if_the_left_leader_lacks_the_right_shard(void 
     expect_merge_without(2, 3);
 }
 
-static void test_a_merge_finishes_if_the_differing_voters_are_low_on_space(void **state) {
-    (void)state;
+TEST(test_a_merge_finishes_if_the_differing_voters_are_low_on_space) {
     join();
     join();
     move_left("134");
@@ -381,8 +363,7 @@ static void test_a_merge_finishes_if_the_differing_voters_are_low_on_space(void 
     expect_merge_without(5, 2);
 }
 
-static void test_a_merge_finishes_if_the_shards_share_no_quorum(void **state) {
-    (void)state;
+TEST(test_a_merge_finishes_if_the_shards_share_no_quorum) {
     join();
     join();
     move_left("145");
@@ -392,8 +373,7 @@ static void test_a_merge_finishes_if_the_shards_share_no_quorum(void **state) {
 }
 
 // Regression: the failed node still had a liveness lease, so the shard lost its quorum to it.
-static void test_a_shard_does_not_shrink_onto_a_failed_node(void **state) {
-    (void)state;
+TEST(test_a_shard_does_not_shrink_onto_a_failed_node) {
     fleet_stop(fleet, 2);
     place(LEFT, "2");
     fleet_run(fleet, 3 * SECOND);
@@ -401,8 +381,7 @@ static void test_a_shard_does_not_shrink_onto_a_failed_node(void **state) {
 }
 
 // Regression: any heartbeat since the move began to wait counted as confirmation.
-static void test_a_move_that_was_blocked_needs_fresh_heartbeats(void **state) {
-    (void)state;
+TEST(test_a_move_that_was_blocked_needs_fresh_heartbeats) {
     join();
     join();
     place(LEFT, "12345");
@@ -419,8 +398,7 @@ static void test_a_move_that_was_blocked_needs_fresh_heartbeats(void **state) {
 }
 
 // Regression: the controller took the node for alive, because it could still send.
-static void test_a_move_to_a_node_that_cannot_receive_rolls_back(void **state) {
-    (void)state;
+TEST(test_a_move_to_a_node_that_cannot_receive_rolls_back) {
     set(CATALOG_KEY_NODES_DEAD_AFTER_MS, 5000);
     join();
     fleet->nodes[4].broken_links = UINT32_MAX;
@@ -430,8 +408,7 @@ static void test_a_move_to_a_node_that_cannot_receive_rolls_back(void **state) {
 }
 
 // Regression: each time node 5 was heard, it counted as a route to node 4 (seed 1508963).
-static void test_a_flapping_node_does_not_hide_one_that_cannot_receive(void **state) {
-    (void)state;
+TEST(test_a_flapping_node_does_not_hide_one_that_cannot_receive) {
     set(CATALOG_KEY_NODES_DEAD_AFTER_MS, 5000);
     join();
     join();
@@ -449,8 +426,7 @@ static void test_a_flapping_node_does_not_hide_one_that_cannot_receive(void **st
 }
 
 // Regression: the leader counted one new voter, and took it for itself.
-static void test_a_failing_leader_resigns_while_its_shard_shrinks(void **state) {
-    (void)state;
+TEST(test_a_failing_leader_resigns_while_its_shard_shrinks) {
     place(LEFT, "2");
     AWAIT(raft_membership_is_joint(replica_members(fleet_replica(fleet, 1, LEFT))))
     replica_table_resign(node_core_table(fleet->nodes[1].core), true);
@@ -459,8 +435,7 @@ static void test_a_failing_leader_resigns_while_its_shard_shrinks(void **state) 
 }
 
 // Regression: the replica stayed forever, and its node could not be decommissioned.
-static void test_a_replica_whose_addition_rolls_back_is_removed(void **state) {
-    (void)state;
+TEST(test_a_replica_whose_addition_rolls_back_is_removed) {
     join();
     fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = LEFT;
     place(LEFT, "134");
@@ -477,8 +452,7 @@ static void test_a_replica_whose_addition_rolls_back_is_removed(void **state) {
 
 // Regression: a leader restarted with an old catalog and resumed a canceled move. The controller
 // took the learner for an operator's.
-static void test_a_learner_added_after_a_cancel_is_removed(void **state) {
-    (void)state;
+TEST(test_a_learner_added_after_a_cancel_is_removed) {
     join();
     join();
     struct catalog_place_shard command = {.shard = {LEFT}, .config_epoch = 1, .target_count = 4};
@@ -504,8 +478,7 @@ static bool is_request(enum peer_message_type type, struct slice body) {
 
 // Regression: a move finished while its reports were lost. The catalog canceled it, and
 // decommissioned the nodes that held the quorum.
-static void test_an_unreported_move_survives_a_decommission(void **state) {
-    (void)state;
+TEST(test_an_unreported_move_survives_a_decommission) {
     join();
     join();
     assert_int_equal(fleet_put(fleet, 2, LOW, 7), STATUS_OK);
@@ -550,8 +523,7 @@ static bool is_split_report(enum peer_message_type type, struct slice body) {
 
 // Regression: the left half moved away, and the node was decommissioned with the only replica of
 // a right half that the catalog did not list.
-static void test_an_unreported_split_survives_a_decommission(void **state) {
-    (void)state;
+TEST(test_an_unreported_split_survives_a_decommission) {
     join();
     fleet_take_shard_id(fleet, 3);
     place(LEFT, "4");
@@ -575,8 +547,7 @@ static void test_an_unreported_split_survives_a_decommission(void **state) {
 
 // Regression: a crash brought back the state of a removed replica, and a catalog without its shard.
 // The next replica opened without a range, and its snapshot crashed the node.
-static void test_a_replica_with_leftover_state_gets_a_range(void **state) {
-    (void)state;
+TEST(test_a_replica_with_leftover_state_gets_a_range) {
     join();
     fleet_take_shard_id(fleet, 3);
     place(LEFT, "124");
@@ -640,14 +611,12 @@ static void expect_only_the_operators_learner(void) {
 }
 
 // Regression: the right half inherited the move's learner but not its targets, and kept it forever.
-static void test_a_split_during_a_move_leaves_no_learner(void **state) {
-    (void)state;
+TEST(test_a_split_during_a_move_leaves_no_learner) {
     split_during_a_move();
     expect_only_the_operators_learner();
 }
 
-static void test_a_canceled_merge_keeps_no_stray_learner(void **state) {
-    (void)state;
+TEST(test_a_canceled_merge_keeps_no_stray_learner) {
     split_during_a_move();
     fleet_stop(fleet, 1);
     struct codec_writer w = fleet_writer(fleet);
@@ -670,8 +639,7 @@ static bool promote_unreported(struct replica_members_progress *progress) {
 }
 
 // Regression: gateways asked only the old voter, and never the new one.
-static void test_a_move_that_the_catalog_missed_is_routed(void **state) {
-    (void)state;
+TEST(test_a_move_that_the_catalog_missed_is_routed) {
     join();
     place(LEFT, "1");
     AWAIT(shard(LEFT)->target_count == 0)
@@ -698,8 +666,7 @@ static void test_a_move_that_the_catalog_missed_is_routed(void **state) {
 }
 
 // Regression: two of the three voters went to lost nodes, so the home never had a quorum.
-static void test_a_new_home_starts_with_a_quorum_and_grows(void **state) {
-    (void)state;
+TEST(test_a_new_home_starts_with_a_quorum_and_grows) {
     fleet->far_from = 4;
     while (fleet->count < 6) {
         join();
@@ -719,8 +686,7 @@ static void test_a_new_home_starts_with_a_quorum_and_grows(void **state) {
 }
 
 // The creation and the move both commit before the failure is detected.
-static void test_a_home_created_on_a_failed_node_moves_when_it_returns(void **state) {
-    (void)state;
+TEST(test_a_home_created_on_a_failed_node_moves_when_it_returns) {
     fleet->far_from = 4;
     join();
     fleet_stop(fleet, 4);
@@ -738,43 +704,6 @@ static void test_a_home_created_on_a_failed_node_moves_when_it_returns(void **st
     AWAIT(replica_is_ready(fleet_replica(fleet, 5, THIRD)))
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void) {
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_merge_finishes_across_a_broken_link),
-        TEST(test_decommissioning_finishes_across_a_broken_link),
-        TEST(test_a_stopped_node_is_no_broken_link),
-        TEST(test_decommissioning_waits_for_a_link_that_only_this_node_bypasses),
-        TEST(test_a_one_way_failure_is_bypassed_until_it_heals),
-        TEST(test_a_detour_survives_failures_and_restarts),
-        TEST(test_a_detour_moves_to_a_much_nearer_node),
-        TEST(test_a_failed_node_gets_no_detour),
-        TEST(test_detours_can_be_turned_off),
-        TEST(test_an_envelope_connects_only_the_latest_boots),
-        TEST(test_an_envelope_cannot_revive_a_superseded_boot),
-        TEST(test_an_envelope_is_forwarded_only_once),
-        TEST(test_a_merge_finishes_if_each_shard_loses_another_voter),
-        TEST(test_a_merge_finishes_if_the_right_leader_lacks_the_left_shard),
-        TEST(test_a_merge_finishes_if_the_left_leader_lacks_the_right_shard),
-        TEST(test_a_merge_finishes_if_the_differing_voters_are_low_on_space),
-        TEST(test_a_merge_finishes_if_the_shards_share_no_quorum),
-        TEST(test_a_shard_does_not_shrink_onto_a_failed_node),
-        TEST(test_a_move_that_was_blocked_needs_fresh_heartbeats),
-        TEST(test_a_move_to_a_node_that_cannot_receive_rolls_back),
-        TEST(test_a_flapping_node_does_not_hide_one_that_cannot_receive),
-        TEST(test_a_failing_leader_resigns_while_its_shard_shrinks),
-        TEST(test_a_replica_whose_addition_rolls_back_is_removed),
-        TEST(test_a_learner_added_after_a_cancel_is_removed),
-        TEST(test_an_unreported_move_survives_a_decommission),
-        TEST(test_an_unreported_split_survives_a_decommission),
-        TEST(test_a_replica_with_leftover_state_gets_a_range),
-        TEST(test_a_split_during_a_move_leaves_no_learner),
-        TEST(test_a_canceled_merge_keeps_no_stray_learner),
-        TEST(test_a_move_that_the_catalog_missed_is_routed),
-        TEST(test_a_new_home_starts_with_a_quorum_and_grows),
-        TEST(test_a_home_created_on_a_failed_node_moves_when_it_returns),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,14 +2,10 @@
 // Which nodes the damage budget protects.
 #include "tests/sim/quorums.h"
 
+#include "tests/lib/test.h"
 #include "tests/sim/world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { VOTER = 3, LEARNER = 4, OUTSIDER = 5, REPLACED = 10 };
 
@@ -35,8 +31,7 @@ static bool may_lose(uint32_t node, uint32_t wiped) {
     return survives;
 }
 
-static void test_a_quorum_of_voters_is_kept(void **state) {
-    (void)state;
+TEST(test_a_quorum_of_voters_is_kept) {
     assert_true(may_lose(VOTER, 0));
     assert_false(may_lose(VOTER, 1));
     assert_true(may_lose(LEARNER, 1));
@@ -44,17 +39,8 @@ static void test_a_quorum_of_voters_is_kept(void **state) {
 
 // Regression: after a disaster, the learner with the only copy of the committed entries was wiped.
 // The recovery then had to continue from a voter that lacked them.
-static void test_a_shard_without_a_quorum_keeps_every_member(void **state) {
-    (void)state;
+TEST(test_a_shard_without_a_quorum_keeps_every_member) {
     assert_false(may_lose(VOTER, 2));
     assert_false(may_lose(LEARNER, 2));
     assert_true(may_lose(OUTSIDER, 2));
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_quorum_of_voters_is_kept),
-        cmocka_unit_test(test_a_shard_without_a_quorum_keeps_every_member),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

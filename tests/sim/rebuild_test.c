@@ -9,15 +9,12 @@
 #include "controlplane/node/node_split.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_room.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet_recovery.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
 #define CALL_NS   UINT64_C(3000000000)
@@ -72,6 +69,8 @@ static int teardown(void **state) {
     fleet = NULL;
     return 0;
 }
+
+TEST_FIXTURE(NULL, teardown);
 
 // Starts a fresh cluster whose keys all have the value 1.
 static void begin(bool flushes) {
@@ -197,8 +196,7 @@ static void miss(uint32_t node) {
 
 // --- Tests ---
 
-static void test_rebuild_is_refused_with_its_cause(void **state) {
-    (void)state;
+TEST(test_rebuild_is_refused_with_its_cause) {
     begin(true);
     assert_int_equal(fleet_join(fleet, 1), 4);
     fleet_run(fleet, SECOND);
@@ -220,8 +218,7 @@ static void test_rebuild_is_refused_with_its_cause(void **state) {
     expect_refusal(1, "has its quorum");
 }
 
-static void test_rebuild_that_was_not_stored_changes_nothing(void **state) {
-    (void)state;
+TEST(test_rebuild_that_was_not_stored_changes_nothing) {
     begin(true);
     lose_all_but(1, false);
     assert_int_equal(make_plan(1), STATUS_OK);
@@ -234,8 +231,7 @@ static void test_rebuild_that_was_not_stored_changes_nothing(void **state) {
 }
 
 // Goal: the keyspace and its rows exist only in the logs, and the plan still shows them.
-static void test_rebuild_commits_the_whole_log(void **state) {
-    (void)state;
+TEST(test_rebuild_commits_the_whole_log) {
     begin(false);
     const struct hlc_ts before = hlc_from_wall(fleet_true_time_us(fleet));
     fleet_run(fleet, SECOND);
@@ -249,8 +245,7 @@ static void test_rebuild_commits_the_whole_log(void **state) {
     (void)expect_repair(1, 3);
 }
 
-static void test_rebuild_continues_after_a_crash_at_any_step(void **state) {
-    (void)state;
+TEST(test_rebuild_continues_after_a_crash_at_any_step) {
     bool finished = false;
     for (uint32_t ms = 0; !finished; ms += 4 * FLEET_STEP_MS) {
         begin(true);
@@ -270,8 +265,7 @@ static void test_rebuild_continues_after_a_crash_at_any_step(void **state) {
 }
 
 // Goal: ids that the survivor never saw are not reused, even by a command that races the rebuild.
-static void test_rebuild_gives_no_id_twice(void **state) {
-    (void)state;
+TEST(test_rebuild_gives_no_id_twice) {
     begin(true);
     fleet->nodes[1].side = 1;
     assert_int_equal(fleet_join(fleet, 2), 4);
@@ -289,8 +283,7 @@ static void test_rebuild_gives_no_id_twice(void **state) {
 }
 
 // Goal: the others have dropped node 1 from the catalogue's group, and return too late.
-static void test_rebuild_ignores_former_peers(void **state) {
-    (void)state;
+TEST(test_rebuild_ignores_former_peers) {
     begin(true);
     assert_int_equal(fleet_join(fleet, 1), 4);
     fleet->nodes[1].side = 1;
@@ -305,8 +298,7 @@ static void test_rebuild_ignores_former_peers(void **state) {
     expect_all(2, 7);
 }
 
-static void test_rebuild_during_a_split(void **state) {
-    (void)state;
+TEST(test_rebuild_during_a_split) {
     uint32_t splits = 0;
     for (uint32_t step = 0; step < 24; step++) {
         begin(true);
@@ -319,8 +311,7 @@ static void test_rebuild_during_a_split(void **state) {
 }
 
 // Goal: two splits are known only to the replicas, or only to the catalogue. The replicas win.
-static void test_rebuild_adopts_the_ranges_of_its_replicas(void **state) {
-    (void)state;
+TEST(test_rebuild_adopts_the_ranges_of_its_replicas) {
     for (uint32_t variant = 0; variant < 4; variant++) {
         const uint32_t unheard = 2 + variant / 2;
         begin(true);
@@ -340,8 +331,7 @@ static void test_rebuild_adopts_the_ranges_of_its_replicas(void **state) {
 }
 
 // Goal: until the survivor has removed its replica, the shard is kept, as the plan says.
-static void test_rebuild_during_a_move(void **state) {
-    (void)state;
+TEST(test_rebuild_during_a_move) {
     bool lost = false;
     for (uint32_t ms = 0; !lost; ms += FLEET_STEP_MS) {
         begin(true);
@@ -354,8 +344,7 @@ static void test_rebuild_during_a_move(void **state) {
 }
 
 // Goal: after the crash the left half spans its old range again, but the right half has moved away.
-static void test_rebuild_plans_for_a_removed_right_half(void **state) {
-    (void)state;
+TEST(test_rebuild_plans_for_a_removed_right_half) {
     begin(true);
     fleet->nodes[1].flushes = false;
     split(3, key(1), SECOND);
@@ -368,8 +357,7 @@ static void test_rebuild_plans_for_a_removed_right_half(void **state) {
 
 // Goal: the survivor got the left half by a snapshot, and neither the right half nor its report.
 // Release 0.3 wrote this command, and its logs may still be replayed.
-static void test_rebuild_leaves_no_gap_between_shards(void **state) {
-    (void)state;
+TEST(test_rebuild_leaves_no_gap_between_shards) {
     begin(true);
     lose_all_but(1, false);
     assert_int_equal(make_plan(1), STATUS_OK);
@@ -427,8 +415,7 @@ static void commit_across_shards(uint32_t run_ms) {
     fleet_run(fleet, run_ms);
 }
 
-static void test_rebuild_resolves_prepared_transactions(void **state) {
-    (void)state;
+TEST(test_rebuild_resolves_prepared_transactions) {
     uint32_t commits = 0;
     for (uint32_t step = 0; step < 16; step++) {
         begin(true);
@@ -444,8 +431,7 @@ static void test_rebuild_resolves_prepared_transactions(void **state) {
 }
 
 // Goal: a transaction is partial, but not at the time that the plan names.
-static void test_rebuild_names_a_consistent_time(void **state) {
-    (void)state;
+TEST(test_rebuild_names_a_consistent_time) {
     begin(true);
     miss(3);
     commit_across_shards(SECOND);
@@ -486,8 +472,7 @@ static void set_room(enum replica_room room) {
 }
 
 // Regression: renewals used up the ballast.
-static void test_renewals_pause_on_full_disks(void **state) {
-    (void)state;
+TEST(test_renewals_pause_on_full_disks) {
     begin_with_renewals();
     fleet_run(fleet, 2 * RETENTION_MS);
     set_room(REPLICA_ROOM_RESERVE);
@@ -502,8 +487,7 @@ static void test_renewals_pause_on_full_disks(void **state) {
     assert_true(hlc_before(latest, apply_latest(apply, shard)));
 }
 
-static void test_the_named_time_stays_readable_beside_an_idle_shard(void **state) {
-    (void)state;
+TEST(test_the_named_time_stays_readable_beside_an_idle_shard) {
     begin_with_renewals();
     assert_int_equal(fleet_keyspace(fleet, "new", 2), STATUS_OK);
     for (uint32_t ms = 0; ms < 5 * RETENTION_MS; ms += SECOND) {
@@ -523,8 +507,7 @@ static void test_the_named_time_stays_readable_beside_an_idle_shard(void **state
     assert_int_equal(fleet_get_at(fleet, 1, key(0), snapshot), UINT64_MAX);
 }
 
-static void test_rebuild_trusts_the_clock_unless_it_is_quarantined(void **state) {
-    (void)state;
+TEST(test_rebuild_trusts_the_clock_unless_it_is_quarantined) {
     for (int64_t days = -3; days <= 3; days += 6) {
         begin(true);
         fleet->nodes[1].wall_offset_us = days * DAY_US;
@@ -542,8 +525,7 @@ static void test_rebuild_trusts_the_clock_unless_it_is_quarantined(void **state)
 }
 
 // Goal: by a new node, or by the same one, which has flushed nothing since the first time.
-static void test_rebuild_twice(void **state) {
-    (void)state;
+TEST(test_rebuild_twice) {
     for (uint32_t same = 0; same < 2; same++) {
         begin(true);
         rebuild(1, false);
@@ -555,27 +537,6 @@ static void test_rebuild_twice(void **state) {
     }
 }
 
-int main(void) {
-#define TEST(name) cmocka_unit_test_teardown(name, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_rebuild_is_refused_with_its_cause),
-        TEST(test_rebuild_that_was_not_stored_changes_nothing),
-        TEST(test_rebuild_commits_the_whole_log),
-        TEST(test_rebuild_continues_after_a_crash_at_any_step),
-        TEST(test_rebuild_gives_no_id_twice),
-        TEST(test_rebuild_ignores_former_peers),
-        TEST(test_rebuild_during_a_split),
-        TEST(test_rebuild_adopts_the_ranges_of_its_replicas),
-        TEST(test_rebuild_during_a_move),
-        TEST(test_rebuild_plans_for_a_removed_right_half),
-        TEST(test_rebuild_leaves_no_gap_between_shards),
-        TEST(test_rebuild_resolves_prepared_transactions),
-        TEST(test_rebuild_names_a_consistent_time),
-        TEST(test_renewals_pause_on_full_disks),
-        TEST(test_the_named_time_stays_readable_beside_an_idle_shard),
-        TEST(test_rebuild_trusts_the_clock_unless_it_is_quarantined),
-        TEST(test_rebuild_twice),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,14 +6,11 @@
 #include "controlplane/node/node_stamps.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 #define KEY(text) SLICE_LITERAL("\x13\0\0\1" text)
 #define LOW       KEY("a")
@@ -64,6 +61,8 @@ static int destroy(void **state) {
     fleet = NULL;
     return 0;
 }
+
+TEST_FIXTURE(NULL, destroy);
 
 // --- Calls
 
@@ -194,7 +193,7 @@ static void check_history(struct call *calls, uint32_t count) {
     }
 }
 
-static void test_records_follow_unique_revisions(void **state) {
+TEST(test_records_follow_unique_revisions) {
     static struct call calls[ROUNDS * BURST];
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         struct prng prng;
@@ -282,8 +281,7 @@ static void restart_below_old_commit(void) {
     hlc_adopt(node_core_hlc(core(LOW_NODE)), hlc_from_wall(hlc_wall_us(planted) - 4));
 }
 
-static void test_a_restart_repeats_no_timestamp(void **state) {
-    (void)state;
+TEST(test_a_restart_repeats_no_timestamp) {
     create_apart();
     restart_below_old_commit();
     const struct hlc_ts next = put(LOW_NODE, LOW);
@@ -292,8 +290,7 @@ static void test_a_restart_repeats_no_timestamp(void **state) {
     assert_true(hlc_before(next, hlc_add_us(planted, NODE_STAMPS_WINDOW_US / 2)));
 }
 
-static void test_a_leaderless_shard_only_delays_others(void **state) {
-    (void)state;
+TEST(test_a_leaderless_shard_only_delays_others) {
     create_apart();
     restart_below_old_commit();
     fleet_stop(fleet, HIGH_NODE);
@@ -301,8 +298,7 @@ static void test_a_leaderless_shard_only_delays_others(void **state) {
 }
 
 // The router stands for a gateway that took its floor long ago.
-static void test_timestamps_stay_near_the_mark(void **state) {
-    (void)state;
+TEST(test_timestamps_stay_near_the_mark) {
     create_apart();
     fleet_stop(fleet, LOW_NODE);
     fleet_run(fleet, NODE_STAMPS_WINDOW_US / 1000 + SECOND);
@@ -316,8 +312,7 @@ static void test_timestamps_stay_near_the_mark(void **state) {
 // --- The clock
 
 // Each node in turn takes 200,000 timestamps a second if it may, and the next adopts them.
-static void test_the_clock_does_not_run_away(void **state) {
-    (void)state;
+TEST(test_the_clock_does_not_run_away) {
     create(1, NODES);
     struct hlc_ts last = HLC_ZERO;
     uint32_t admitted = 0;
@@ -337,8 +332,7 @@ static void test_the_clock_does_not_run_away(void **state) {
 }
 
 // While all clocks are far ahead, a client may come from a node that has assigned a few more.
-static void test_a_client_may_lead_by_recent_commits(void **state) {
-    (void)state;
+TEST(test_a_client_may_lead_by_recent_commits) {
     create(1, NODES);
     struct hlc_clock *hlc = node_core_hlc(core(1));
     hlc_adopt(hlc, from_now(60000));
@@ -348,8 +342,7 @@ static void test_a_client_may_lead_by_recent_commits(void **state) {
 }
 
 // A gateway would refuse these first.
-static void test_a_replica_takes_only_records(void **state) {
-    (void)state;
+TEST(test_a_replica_takes_only_records) {
     create(1, NODES);
     const struct command_mutation others[] = {
         {COMMAND_PUT, LOW, .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = SECOND}},
@@ -364,16 +357,6 @@ static void test_a_replica_takes_only_records(void **state) {
     }
 }
 
-int main(void) {
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_records_follow_unique_revisions, destroy),
-        cmocka_unit_test_teardown(test_a_restart_repeats_no_timestamp, destroy),
-        cmocka_unit_test_teardown(test_a_leaderless_shard_only_delays_others, destroy),
-        cmocka_unit_test_teardown(test_timestamps_stay_near_the_mark, destroy),
-        cmocka_unit_test_teardown(test_the_clock_does_not_run_away, destroy),
-        cmocka_unit_test_teardown(test_a_client_may_lead_by_recent_commits, destroy),
-        cmocka_unit_test_teardown(test_a_replica_takes_only_records, destroy),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

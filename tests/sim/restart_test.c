@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Nodes that restart or fail while the catalog and the shards disagree.
 #include "dataplane/base/mark.h"
+#include "tests/lib/test.h"
 #include "tests/sim/survivors.h"
 
 enum { NEW_HALF = RIGHT + 1, UNREGISTERED = 9 };
@@ -46,9 +47,10 @@ static void add_founder(struct node_core_config *config) {
     config->members[config->member_count++].v = UNREGISTERED;
 }
 
+TEST_FIXTURE(NULL, teardown);
+
 // Regression: a node that registered before the founders asked nobody for the catalog.
-static void test_a_node_asks_founders_that_have_not_registered(void **state) {
-    (void)state;
+TEST(test_a_node_asks_founders_that_have_not_registered) {
     begin();
     fleet->configure = add_founder;
     restart_observed(7);
@@ -58,8 +60,7 @@ static void test_a_node_asks_founders_that_have_not_registered(void **state) {
 }
 
 // Regression: restarted members took what they had flushed for the newest catalog.
-static void test_a_member_vouches_for_its_catalog_after_catching_up(void **state) {
-    (void)state;
+TEST(test_a_member_vouches_for_its_catalog_after_catching_up) {
     begin();
     fleet->nodes[3].side = 1;
     restart_observed(3);
@@ -69,8 +70,7 @@ static void test_a_member_vouches_for_its_catalog_after_catching_up(void **state
 }
 
 // Regression: a former founder told a peer that its empty catalog was current.
-static void test_a_node_without_a_catalog_replica_never_vouches(void **state) {
-    (void)state;
+TEST(test_a_node_without_a_catalog_replica_never_vouches) {
     begin();
     restart_observed(7);
     assert_int_equal(settled_claims, 0);
@@ -85,8 +85,7 @@ static bool has_role(uint32_t node, enum raft_role role) {
 }
 
 // Regression: a node won an election that it had begun before its disk became unhealthy.
-static void test_an_unhealthy_disk_ends_a_campaign(void **state) {
-    (void)state;
+TEST(test_an_unhealthy_disk_ends_a_campaign) {
     begin();
     OK(replica_transfer(fleet_replica(fleet, 4, LEFT), (struct node_id){5}));
     AWAIT(has_role(5, RAFT_CANDIDATE))
@@ -98,8 +97,7 @@ static void test_an_unhealthy_disk_ends_a_campaign(void **state) {
 }
 
 // Regression: a leader that could still send kept its idle shards from electing another.
-static void test_an_idle_leader_that_receives_nothing_is_replaced(void **state) {
-    (void)state;
+TEST(test_an_idle_leader_that_receives_nothing_is_replaced) {
     begin();
     fleet->nodes[4].broken_links = UINT32_MAX;
     AWAIT(has_role(1, RAFT_LEADER) || has_role(5, RAFT_LEADER))
@@ -108,8 +106,7 @@ static void test_an_idle_leader_that_receives_nothing_is_replaced(void **state) 
 // --- Moves ---
 
 // Regression: a replica that opened in place of a removed one had no range.
-static void test_a_replica_that_replaces_a_removed_one_has_its_range(void **state) {
-    (void)state;
+TEST(test_a_replica_that_replaces_a_removed_one_has_its_range) {
     begin();
     const uint64_t removed = replica_incarnation(fleet_replica(fleet, 5, LEFT));
     stop_node(5);
@@ -127,8 +124,7 @@ static void test_a_replica_that_replaces_a_removed_one_has_its_range(void **stat
 
 // Regression: a left half that opened only to be removed skipped its SPLIT, so the right half lost
 // its state.
-static void test_a_split_is_replayed_before_a_removal(void **state) {
-    (void)state;
+TEST(test_a_split_is_replayed_before_a_removal) {
     begin();
     fleet->nodes[5].flushes = false;
     split(1);
@@ -147,8 +143,7 @@ static void test_a_split_is_replayed_before_a_removal(void **state) {
 
 // Regression: a left half opened without members before the catalog showed it, and never
 // campaigned. Before an upgrade, only members load a catalog when they start.
-static void test_a_left_half_waits_for_its_members(void **state) {
-    (void)state;
+TEST(test_a_left_half_waits_for_its_members) {
     fleet = fleet_create(1);
     set(1, CATALOG_KEY_CATALOG_VOTERS_MAX, 1);
     assert_int_equal(fleet_join(fleet, 1), 2);
@@ -176,8 +171,7 @@ static void test_a_left_half_waits_for_its_members(void **state) {
 }
 
 // Regression: a recovery took an unrecorded right half for a merged shard, and gave it a new ID.
-static void test_an_unrecorded_right_half_keeps_its_id(void **state) {
-    (void)state;
+TEST(test_an_unrecorded_right_half_keeps_its_id) {
     begin();
     static struct node_split_call call;
     call =
@@ -189,19 +183,4 @@ static void test_an_unrecorded_right_half_keeps_its_id(void **state) {
     assert_int_equal(holder(2, 1)->id.v, LEFT);
     recover(2, LEFT, GONE({4}, {5}));
     assert_int_equal(holder(2, 1)->id.v, NEW_HALF);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_node_asks_founders_that_have_not_registered),
-        TEST(test_a_member_vouches_for_its_catalog_after_catching_up),
-        TEST(test_a_node_without_a_catalog_replica_never_vouches),
-        TEST(test_an_unhealthy_disk_ends_a_campaign),
-        TEST(test_an_idle_leader_that_receives_nothing_is_replaced),
-        TEST(test_a_replica_that_replaces_a_removed_one_has_its_range),
-        TEST(test_a_split_is_replayed_before_a_removal),
-        TEST(test_a_left_half_waits_for_its_members),
-        TEST(test_an_unrecorded_right_half_keeps_its_id),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

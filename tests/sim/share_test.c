@@ -6,14 +6,11 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_range.h"
 #include "dataplane/replica/replica_turns.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 #define GREEDY_KEY SLICE_LITERAL("\0\0\0\1k")
 #define SECOND_KEY SLICE_LITERAL("\0\0\0\1\xff")
@@ -83,6 +80,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static void on_done(struct router_call *call, const struct router_result *result) {
     assert_int_equal(result->status, STATUS_OK);
     running--;
@@ -138,8 +137,7 @@ static void read_from(struct slice key) {
     fleet_run(fleet, 20);
 }
 
-static void test_a_keyspace_waits_only_while_another_is_active(void **state) {
-    (void)state;
+TEST(test_a_keyspace_waits_only_while_another_is_active) {
     assert_int_equal(admitted(GREEDY_KEY, BURST, 0), BURST);
     drain();
     read_from(QUIET_KEY);
@@ -151,8 +149,7 @@ static void test_a_keyspace_waits_only_while_another_is_active(void **state) {
     assert_int_equal(admitted(GREEDY_KEY, BURST, 0), BURST);
 }
 
-static void test_a_turn_is_for_all_shards_of_one_keyspace(void **state) {
-    (void)state;
+TEST(test_a_turn_is_for_all_shards_of_one_keyspace) {
     read_from(QUIET_KEY);
     assert_int_equal(admitted(GREEDY_KEY, BURST, 0), TURN);
     assert_int_equal(admitted(SECOND_KEY, 1, 0), 0);
@@ -165,8 +162,7 @@ static void ignore_result(struct replica_proposal *proposal,
 }
 
 // Regression: it waited behind all commits, while the shard served nothing.
-static void test_a_change_of_the_range_waits_for_no_turn(void **state) {
-    (void)state;
+TEST(test_a_change_of_the_range_waits_for_no_turn) {
     static struct replica_proposal cede = {.done = ignore_result};
     read_from(QUIET_KEY);
     assert_int_equal(admitted(SECOND_KEY, BURST, 0), TURN);
@@ -174,8 +170,7 @@ static void test_a_change_of_the_range_waits_for_no_turn(void **state) {
     assert_int_equal(admitted(SECOND_KEY, 0, 0), BURST - TURN + 1);
 }
 
-static void test_the_shards_of_a_keyspace_take_turns(void **state) {
-    (void)state;
+TEST(test_the_shards_of_a_keyspace_take_turns) {
     read_from(QUIET_KEY);
     assert_int_equal(admitted(GREEDY_KEY, BURST, 0), TURN);
     assert_int_equal(admitted(SECOND_KEY, 1, 0), 0);
@@ -188,24 +183,21 @@ static void test_the_shards_of_a_keyspace_take_turns(void **state) {
     assert_true(frontiers(GREEDY_KEY).pending > BURST / 2);
 }
 
-static void test_a_keyspace_that_is_led_elsewhere_competes(void **state) {
-    (void)state;
+TEST(test_a_keyspace_that_is_led_elsewhere_competes) {
     lead(2, QUIET_KEY);
     assert_int_equal(fleet_put(fleet, 2, QUIET_KEY, 1), STATUS_OK);
     assert_int_equal(admitted(GREEDY_KEY, BURST, 0), TURN);
 }
 
 // Regression: with slow syncs, one read in another keyspace cost two thirds of the throughput.
-static void test_the_quantum_grows_with_the_latency_of_the_disk(void **state) {
-    (void)state;
+TEST(test_the_quantum_grows_with_the_latency_of_the_disk) {
     fleet->nodes[1].sync_ms = 20;
     assert_int_equal(fleet_put(fleet, 1, QUIET_KEY, 1), STATUS_OK);
     fleet_run(fleet, 100);
     assert_in_range(admitted(GREEDY_KEY, BURST, 0), 10 * TURN, 20 * TURN);
 }
 
-static void test_a_shard_without_a_quorum_holds_up_no_other(void **state) {
-    (void)state;
+TEST(test_a_shard_without_a_quorum_holds_up_no_other) {
     read_from(QUIET_KEY);
     const uint64_t shard = replica_shard(replica_of(1, GREEDY_KEY)).v;
     fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = shard;
@@ -216,8 +208,7 @@ static void test_a_shard_without_a_quorum_holds_up_no_other(void **state) {
     fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = 0;
 }
 
-static void test_waiting_commits_go_to_the_next_leader(void **state) {
-    (void)state;
+TEST(test_waiting_commits_go_to_the_next_leader) {
     read_from(QUIET_KEY);
     assert_int_equal(admitted(GREEDY_KEY, BURST, 0), TURN);
     assert_int_equal(replica_transfer(replica_of(1, GREEDY_KEY), (struct node_id){2}), STATUS_OK);
@@ -225,8 +216,7 @@ static void test_waiting_commits_go_to_the_next_leader(void **state) {
     assert_true(replica_is_leader(replica_of(2, GREEDY_KEY)));
 }
 
-static void test_bulk_commits_yield_to_smaller_ones_on_their_shard(void **state) {
-    (void)state;
+TEST(test_bulk_commits_yield_to_smaller_ones_on_their_shard) {
     assert_int_equal(admitted(GREEDY_KEY, 10, SHARD_BULK_COST), 10);
     drain();
     read_from(SECOND_KEY);
@@ -234,19 +224,6 @@ static void test_bulk_commits_yield_to_smaller_ones_on_their_shard(void **state)
     assert_int_equal(admitted(GREEDY_KEY, 100, 0), 100);
 }
 
-int main(void) {
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_keyspace_waits_only_while_another_is_active),
-        TEST(test_a_turn_is_for_all_shards_of_one_keyspace),
-        TEST(test_a_change_of_the_range_waits_for_no_turn),
-        TEST(test_the_shards_of_a_keyspace_take_turns),
-        TEST(test_a_keyspace_that_is_led_elsewhere_competes),
-        TEST(test_the_quantum_grows_with_the_latency_of_the_disk),
-        TEST(test_a_shard_without_a_quorum_holds_up_no_other),
-        TEST(test_waiting_commits_go_to_the_next_leader),
-        TEST(test_bulk_commits_yield_to_smaller_ones_on_their_shard),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

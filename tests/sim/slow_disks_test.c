@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // A shard changes its leader while Raft log syncs are slow.
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { NODES = 3, SHARD = CATALOG_FIRST_DATA_SHARD };
 
@@ -63,8 +60,7 @@ static void await_successor(struct fleet *fleet, uint32_t leader, uint32_t limit
 }
 
 // Regression: the election timeout was shorter than two syncs.
-static void test_slow_disks_elect_a_leader(void **state) {
-    (void)state;
+TEST(test_slow_disks_elect_a_leader) {
     for (uint32_t sync_ms = 160; sync_ms < 3000; sync_ms *= 2) {
         struct fleet *fleet = create_slow(sync_ms);
         const uint32_t leader = ready_leader(fleet);
@@ -75,8 +71,7 @@ static void test_slow_disks_elect_a_leader(void **state) {
 }
 
 // The only possible winner has a fast disk, so its own sync time tells it nothing.
-static void test_a_slow_voter_elects_a_leader(void **state) {
-    (void)state;
+TEST(test_a_slow_voter_elects_a_leader) {
     for (uint32_t sync_ms = 160; sync_ms < 3000; sync_ms *= 2) {
         struct fleet *fleet = create();
         const uint32_t leader = ready_leader(fleet);
@@ -89,8 +84,7 @@ static void test_a_slow_voter_elects_a_leader(void **state) {
 }
 
 // Regression: the leader gave up before the target had stored its own vote.
-static void test_slow_disks_complete_a_transfer(void **state) {
-    (void)state;
+TEST(test_slow_disks_complete_a_transfer) {
     for (uint32_t sync_ms = 160; sync_ms < 3000; sync_ms *= 2) {
         struct fleet *fleet = create_slow(sync_ms);
         const uint32_t leader = ready_leader(fleet);
@@ -103,8 +97,7 @@ static void test_slow_disks_complete_a_transfer(void **state) {
     }
 }
 
-static void test_a_transfer_does_not_wait_for_a_dead_target(void **state) {
-    (void)state;
+TEST(test_a_transfer_does_not_wait_for_a_dead_target) {
     struct fleet *fleet = create_slow(2000);
     const uint32_t leader = ready_leader(fleet);
     const struct node_id target = {leader % NODES + 1};
@@ -117,8 +110,7 @@ static void test_a_transfer_does_not_wait_for_a_dead_target(void **state) {
 }
 
 // A node with a bad clock offers its shards again every few seconds, and may be ignored.
-static void test_ignored_transfers_leave_time_for_writes(void **state) {
-    (void)state;
+TEST(test_ignored_transfers_leave_time_for_writes) {
     enum { RUN_MS = 100000, OFFER_MS = 5000 };
     struct fleet *fleet = create_slow(2000);
     const uint32_t leader = ready_leader(fleet);
@@ -139,8 +131,7 @@ static void test_ignored_transfers_leave_time_for_writes(void **state) {
 }
 
 // Only one survivor can win. The other grants pre-votes, but cannot store a vote until it restarts.
-static void test_the_backoff_does_not_delay_a_voter_that_returns(void **state) {
-    (void)state;
+TEST(test_the_backoff_does_not_delay_a_voter_that_returns) {
     for (uint32_t hang_ms = 6000; hang_ms < 10000; hang_ms += 1000) {
         struct fleet *fleet = create();
         const uint32_t leader = ready_leader(fleet);
@@ -193,21 +184,7 @@ static bool leads_after_one_sync_of(size_t value_size) {
 }
 
 // Regression: a burst of large commits made a healthy disk look slow, which moved its leaders.
-static void test_a_large_sync_moves_no_leader(void **state) {
-    (void)state;
+TEST(test_a_large_sync_moves_no_leader) {
     assert_true(leads_after_one_sync_of(1000000));
     assert_false(leads_after_one_sync_of(100));
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_slow_disks_elect_a_leader),
-        cmocka_unit_test(test_a_large_sync_moves_no_leader),
-        cmocka_unit_test(test_a_slow_voter_elects_a_leader),
-        cmocka_unit_test(test_slow_disks_complete_a_transfer),
-        cmocka_unit_test(test_a_transfer_does_not_wait_for_a_dead_target),
-        cmocka_unit_test(test_ignored_transfers_leave_time_for_writes),
-        cmocka_unit_test(test_the_backoff_does_not_delay_a_voter_that_returns),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

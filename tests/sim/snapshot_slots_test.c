@@ -2,14 +2,10 @@
 // How a leader shares its few snapshot slots among the nodes that need them.
 #include "controlplane/catalog/catalog.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { NODES = 5, SHARDS = 64, LEADER = 1, HEALTHY = 3, DEAF = 5 };
 
@@ -49,8 +45,7 @@ static struct replica_frontiers frontiers(uint32_t node, uint64_t shard) {
 }
 
 // Regression (seed 141578): each offer to the deaf node held a slot for 10 s.
-static void test_a_deaf_node_does_not_block_snapshots_to_others(void **state) {
-    (void)state;
+TEST(test_a_deaf_node_does_not_block_snapshots_to_others) {
     fleet = fleet_create(NODES);
     fleet->trim_lag_max = 8;
     fleet_stop(fleet, LEADER);
@@ -82,10 +77,6 @@ static void test_a_deaf_node_does_not_block_snapshots_to_others(void **state) {
     fleet_destroy(fleet);
 }
 
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_deaf_node_does_not_block_snapshots_to_others),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,16 +3,12 @@
 // (docs/internals/protocols/commit-queue.md). Each key is on its own shard.
 #include "controlplane/catalog/catalog.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 #include "txn/command/command_merge.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define KEY(name)  SLICE_LITERAL("\0\0\0\1" name)
 #define TIMEOUT_NS UINT64_C(10000000000)
@@ -51,6 +47,8 @@ static int teardown(void **state) {
     fleet_destroy(fleet);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static void on_done(struct router_call *call, const struct router_result *result) {
     struct client *self = (struct client *)call;
@@ -120,19 +118,16 @@ static void write_through_each_node(const struct command_mutation *writes, uint3
     }
 }
 
-static void test_read_locks_do_not_starve_a_put(void **state) {
-    (void)state;
+TEST(test_read_locks_do_not_starve_a_put) {
     write_through_each_node(&(struct command_mutation){COMMAND_PUT, .key = KEY("a")}, 1);
 }
 
-static void test_merge_locks_do_not_starve_a_range_deletion(void **state) {
-    (void)state;
+TEST(test_merge_locks_do_not_starve_a_range_deletion) {
     write_through_each_node(
         &(struct command_mutation){COMMAND_DELETE_RANGE, KEY("b"), .value = KEY("bz")}, 1);
 }
 
-static void test_shared_locks_do_not_starve_a_cross_shard_commit(void **state) {
-    (void)state;
+TEST(test_shared_locks_do_not_starve_a_cross_shard_commit) {
     const struct command_mutation writes[] = {{COMMAND_PUT, .key = KEY("a")},
                                               {COMMAND_DELETE, .key = KEY("b")}};
     write_through_each_node(writes, 2);
@@ -155,19 +150,16 @@ static void withdraw_through_each_node(uint32_t write_count) {
 }
 
 // Regression: merges share their locks, so later ones overtook a waiting merge until its deadline.
-static void test_merges_do_not_starve_a_merge(void **state) {
-    (void)state;
+TEST(test_merges_do_not_starve_a_merge) {
     withdraw_through_each_node(1);
 }
 
-static void test_merges_do_not_starve_a_cross_shard_merge(void **state) {
-    (void)state;
+TEST(test_merges_do_not_starve_a_cross_shard_merge) {
     withdraw_through_each_node(2);
 }
 
 // The shard of "c" is unavailable, so one read lock on "a" stays. Yielding would help nobody.
-static void test_a_writer_behind_a_stuck_lock_blocks_nobody(void **state) {
-    (void)state;
+TEST(test_a_writer_behind_a_stuck_lock_blocks_nobody) {
     static struct client stuck;
     const struct shard_id lost =
         shard_map_find(catalog_shard_map(fleet_catalog(fleet, 1)), KEY("c"))->id;
@@ -182,16 +174,6 @@ static void test_a_writer_behind_a_stuck_lock_blocks_nobody(void **state) {
     assert_true(writer.is_running);
 }
 
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_read_locks_do_not_starve_a_put),
-        TEST(test_merge_locks_do_not_starve_a_range_deletion),
-        TEST(test_shared_locks_do_not_starve_a_cross_shard_commit),
-        TEST(test_merges_do_not_starve_a_merge),
-        TEST(test_merges_do_not_starve_a_cross_shard_merge),
-        TEST(test_a_writer_behind_a_stuck_lock_blocks_nobody),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

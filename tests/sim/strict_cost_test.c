@@ -5,14 +5,9 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/merge_fixture.h"
 #include "txn/router/router.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 struct keys {
     struct slice low;
@@ -39,8 +34,7 @@ static void scan(struct slice start) {
     assert_int_equal(fleet_call(fleet, 3, COMMAND_SCAN, start), STATUS_OK);
 }
 
-static void test_one_shard_needs_no_tick(void **state) {
-    (void)state;
+TEST(test_one_shard_needs_no_tick) {
     const uint64_t at_leader = calls_of(1);
     const uint64_t at_gateway = calls_of(3);
     assert_int_equal(fleet_put(fleet, 3, SINGLE, 7), STATUS_OK);
@@ -70,8 +64,7 @@ static uint64_t duration_ms(enum call call, struct keys keys) {
     return took;
 }
 
-static void test_a_far_gateway_makes_no_extra_round_trip(void **state) {
-    (void)state;
+TEST(test_a_far_gateway_makes_no_extra_round_trip) {
     fleet->nodes[3].delay_ms = FAR_MS;
     fleet_run(fleet, 5 * SECOND);
     for (enum call call = 0; call < CALL_COUNT; call++) {
@@ -144,15 +137,13 @@ static uint64_t scan_under_writes_ms(struct slice start) {
 }
 
 // Regression: a waiting read took a new floor each time, which was always above a write in flight.
-static void test_a_scan_waits_only_for_earlier_writes(void **state) {
-    (void)state;
+TEST(test_a_scan_waits_only_for_earlier_writes) {
     assert_in_range(scan_under_writes_ms(STRICT.low), 0, 4 * SYNC_MS);
     assert_in_range(scan_under_writes_ms(STRICT.high), 0, 4 * SYNC_MS);
 }
 
 // These writes take longer than an attempt may wait.
-static void test_a_scan_keeps_its_floor_on_slow_disks(void **state) {
-    (void)state;
+TEST(test_a_scan_keeps_its_floor_on_slow_disks) {
     for (uint32_t node = 1; node <= 3; node++) {
         fleet->nodes[node].sync_ms = 300;
     }
@@ -166,8 +157,7 @@ static uint64_t term_of(uint64_t shard) {
 }
 
 // The other shard resumes as soon as the first has a leader again.
-static void test_losing_the_first_leader_costs_one_election(void **state) {
-    (void)state;
+TEST(test_losing_the_first_leader_costs_one_election) {
     const uint64_t first_term = term_of(STRICT_LEFT);
     const uint64_t other_term = term_of(STRICT_RIGHT);
     assert_int_equal(fleet_put(fleet, 3, STRICT.low, 1), STATUS_OK);
@@ -213,16 +203,8 @@ static int setup_keyspaces(void **state) {
     return 0;
 }
 
-#define CASE(name) cmocka_unit_test_setup_teardown(name, setup_keyspaces, teardown)
+TEST_FIXTURE(setup_keyspaces, teardown);
 
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        CASE(test_one_shard_needs_no_tick),
-        CASE(test_a_far_gateway_makes_no_extra_round_trip),
-        CASE(test_a_scan_waits_only_for_earlier_writes),
-        CASE(test_a_scan_keeps_its_floor_on_slow_disks),
-        CASE(test_losing_the_first_leader_costs_one_election),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

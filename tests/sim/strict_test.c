@@ -4,6 +4,7 @@
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/merge_fixture.h"
 #include "tests/sim/real_time.h"
 #include "txn/command/command_records.h"
@@ -12,13 +13,9 @@
 #include "txn/gateway/gateway_strict.h"
 #include "txn/subscription/subscription.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #undef KEY
 #define KEY(text) SLICE_LITERAL("\x12\0\0\1" text)
@@ -191,8 +188,7 @@ static void regain_first_shard(void) {
 
 // --- Floors ---
 
-static void test_strong_calls_take_a_floor(void **state) {
-    (void)state;
+TEST(test_strong_calls_take_a_floor) {
     prepare_write(COMMAND_PUT);
     expect_floor();
     prepare_get(COMMAND_STRONG);
@@ -232,8 +228,7 @@ static uint64_t publish_above_write_in_flight(void) {
     return mark;
 }
 
-static void test_a_read_passes_only_writes_of_other_keys(void **state) {
-    (void)state;
+TEST(test_a_read_passes_only_writes_of_other_keys) {
     const uint64_t mark = publish_above_write_in_flight();
     const struct slice other = KEY("\xf1");
     struct codec_writer w = fleet_writer(fleet);
@@ -251,8 +246,7 @@ static void test_a_read_passes_only_writes_of_other_keys(void **state) {
 }
 
 // The first shard's own leader gives the floor, also for another shard that its node leads.
-static void test_floors_without_a_tick(void **state) {
-    (void)state;
+TEST(test_floors_without_a_tick) {
     lead(RIGHT, 1);
     const struct slice keys[] = {LOW, HIGH};
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
@@ -266,8 +260,7 @@ static void test_floors_without_a_tick(void **state) {
     }
 }
 
-static void test_export_keeps_its_own_time(void **state) {
-    (void)state;
+TEST(test_export_keeps_its_own_time) {
     struct codec_writer w = fleet_writer(fleet);
     const struct hlc_ts at = {floor_at(1)};
     command_retain_encode(&w,
@@ -282,8 +275,7 @@ static void test_export_keeps_its_own_time(void **state) {
     (void)expect(3, STATUS_OK);
 }
 
-static void test_floor_ignores_an_earlier_tick(void **state) {
-    (void)state;
+TEST(test_floor_ignores_an_earlier_tick) {
     renew_ceiling();
     struct gateway_tick early = new_tick();
     struct gateway_tick late = new_tick();
@@ -296,8 +288,7 @@ static void test_floor_ignores_an_earlier_tick(void **state) {
     assert_int_equal(mark_of(&late), mark);
 }
 
-static void test_waits_of_a_turn_share_a_tick(void **state) {
-    (void)state;
+TEST(test_waits_of_a_turn_share_a_tick) {
     struct gateway_tick ticks[] = {new_tick(), new_tick(), new_tick()};
     const uint64_t calls = router_stats(node_core_router(core(3))).calls;
     const struct hlc_ts now = clock_of(3);
@@ -311,8 +302,7 @@ static void test_waits_of_a_turn_share_a_tick(void **state) {
     assert_int_equal(router_stats(node_core_router(core(3))).calls, calls + 1);
 }
 
-static void test_floor_needs_confirmed_leadership(void **state) {
-    (void)state;
+TEST(test_floor_needs_confirmed_leadership) {
     struct gateway_tick tick = new_tick();
     tick.read_index = true;
     fleet->nodes[1].side = 1;
@@ -323,8 +313,7 @@ static void test_floor_needs_confirmed_leadership(void **state) {
 
 // --- Publication ---
 
-static void test_outcomes_are_published(void **state) {
-    (void)state;
+TEST(test_outcomes_are_published) {
     prepare_write(COMMAND_PUT);
     uint64_t commit = expect(2, STATUS_OK);
     assert_int_equal(floor_at(3), commit);
@@ -351,8 +340,7 @@ static void test_outcomes_are_published(void **state) {
 }
 
 // The second shard is ahead, so the home's prepare timestamp is below the commit timestamp.
-static void test_cross_shard_commit_is_published(void **state) {
-    (void)state;
+TEST(test_cross_shard_commit_is_published) {
     const struct command_mutation puts[] = {{COMMAND_PUT, .key = LOW}, {COMMAND_PUT, .key = HIGH}};
     struct codec_writer w = fleet_writer(fleet);
     command_commit_encode(
@@ -366,8 +354,7 @@ static void test_cross_shard_commit_is_published(void **state) {
     assert_true(floor_at(3) > ahead.v);
 }
 
-static void test_reads_publish_what_they_reveal(void **state) {
-    (void)state;
+TEST(test_reads_publish_what_they_reveal) {
     const enum command_kind kinds[] = {COMMAND_READ, COMMAND_SCAN, COMMAND_COUNT_ROWS, COMMAND_PIN};
     for (size_t i = 0; i < 2 * sizeof(kinds) / sizeof(kinds[0]); i++) {
         const uint64_t commit = abandon_write(i % 2 == 0 ? COMMAND_PUT : COMMAND_DELETE);
@@ -382,8 +369,7 @@ static void test_reads_publish_what_they_reveal(void **state) {
     expect_publication(STATUS_OK, commit);
 }
 
-static void test_get_moves_the_mark_only_to_an_expiry(void **state) {
-    (void)state;
+TEST(test_get_moves_the_mark_only_to_an_expiry) {
     const struct command_expiry expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = SECOND};
     prepare_commit((struct command_commit){0},
                    (struct command_mutation){COMMAND_PUT, .expiry = expiry});
@@ -396,8 +382,7 @@ static void test_get_moves_the_mark_only_to_an_expiry(void **state) {
     assert_int_equal(floor_at(1), command_expiry_time(expiry, commit).v);
 }
 
-static void test_retry_sees_the_conflicting_commit(void **state) {
-    (void)state;
+TEST(test_retry_sees_the_conflicting_commit) {
     const uint64_t commit = abandon_write(COMMAND_PUT);
     const struct command_span read = {.start = HIGH};
     prepare_commit(
@@ -412,8 +397,7 @@ static void on_delivery(void *ctx, const struct command_outbox_row *row, uint32_
     *(bool *)ctx = row->retry.counts.failures == 0;
 }
 
-static void test_delivery_waits_for_publication(void **state) {
-    (void)state;
+TEST(test_delivery_waits_for_publication) {
     struct codec_writer w = fleet_writer(fleet);
     catalog_create_topic_encode(&w, &(struct catalog_create_topic){KEYSPACE, SLICE_LITERAL("t")});
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
@@ -438,8 +422,7 @@ static void test_delivery_waits_for_publication(void **state) {
 
 // --- Failures ---
 
-static void test_calls_without_the_first_shard(void **state) {
-    (void)state;
+TEST(test_calls_without_the_first_shard) {
     const struct hlc_ts floor = {floor_at(2)};
     lose_first_shard();
     prepare_write(COMMAND_PUT);
@@ -481,8 +464,7 @@ static void cancel_commit_at_every_step(uint32_t through) {
     assert_true(unknown > 0);
 }
 
-static void test_cancellation_at_every_step(void **state) {
-    (void)state;
+TEST(test_cancellation_at_every_step) {
     cancel_commit_at_every_step(2);
     cancel_commit_at_every_step(3);
     for (uint32_t ms = 0; ms < 60; ms += FLEET_STEP_MS) {
@@ -502,8 +484,7 @@ static void test_cancellation_at_every_step(void **state) {
     assert_int_equal(answer.status, STATUS_CANCELLED);
 }
 
-static void test_far_timestamp_fails_alone(void **state) {
-    (void)state;
+TEST(test_far_timestamp_fails_alone) {
     struct gateway_tick tick = new_tick();
     const uint64_t mark = floor_at(3);
     gateway_publish(gateway(3), &tick, hlc_add_us(clock_of(3), 60000000));
@@ -512,8 +493,7 @@ static void test_far_timestamp_fails_alone(void **state) {
 }
 
 // Regression: after a leader transfer, a commit had an unknown outcome on a healthy cluster.
-static void test_a_publication_waits_for_the_clock(void **state) {
-    (void)state;
+TEST(test_a_publication_waits_for_the_clock) {
     struct gateway_tick tick = new_tick();
     const struct hlc_ts ahead = hlc_add_us(clock_of(3), 60000000);
     gateway_publish(gateway(3), &tick, ahead);
@@ -525,8 +505,7 @@ static void test_a_publication_waits_for_the_clock(void **state) {
     assert_true(mark_of(&tick) >= ahead.v);
 }
 
-static void test_a_wait_for_the_clock_ends_on_cancel_and_shutdown(void **state) {
-    (void)state;
+TEST(test_a_wait_for_the_clock_ends_on_cancel_and_shutdown) {
     struct gateway_tick cancelled = new_tick();
     struct gateway_tick stopped = new_tick();
     const struct hlc_ts ahead = hlc_add_us(clock_of(3), 60000000);
@@ -544,8 +523,7 @@ static void test_a_wait_for_the_clock_ends_on_cancel_and_shutdown(void **state) 
 
 // --- The mark ---
 
-static void test_mark_stays_below_the_ceiling(void **state) {
-    (void)state;
+TEST(test_mark_stays_below_the_ceiling) {
     struct gateway_tick tick = new_tick();
     const struct hlc_ts now = clock_of(1);
     assert_true(hlc_before(frontiers(1, LEFT).ceiling, now));
@@ -554,8 +532,7 @@ static void test_mark_stays_below_the_ceiling(void **state) {
     assert_false(hlc_before(frontiers(1, LEFT).ceiling, now));
 }
 
-static void test_new_leader_inherits_the_mark(void **state) {
-    (void)state;
+TEST(test_new_leader_inherits_the_mark) {
     renew_ceiling();
     const uint64_t mark = publish_ahead();
     assert_int_equal(replica_transfer(fleet_replica(fleet, 1, LEFT), (struct node_id){3}),
@@ -567,8 +544,7 @@ static void test_new_leader_inherits_the_mark(void **state) {
     assert_true(replica_is_ready(fleet_replica(fleet, 3, LEFT)));
 }
 
-static void test_mark_survives_resharding_and_restarts(void **state) {
-    (void)state;
+TEST(test_mark_survives_resharding_and_restarts) {
     renew_ceiling();
     const uint64_t mark = publish_ahead();
     merge();
@@ -582,8 +558,7 @@ static void test_mark_survives_resharding_and_restarts(void **state) {
     assert_true(floor_at(3) >= mark);
 }
 
-static void test_floor_stays_readable(void **state) {
-    (void)state;
+TEST(test_floor_stays_readable) {
     const struct hlc_ts created = clock_of(1);
     struct codec_writer w = fleet_writer(fleet);
     command_fence_order_encode(&w,
@@ -618,8 +593,7 @@ static bool is_in_order(struct real_time *checker, uint64_t timestamp) {
     return real_time_end(checker, &call, real_time_begin(checker, &call), &result) == NULL;
 }
 
-static void test_checker_finds_reversed_timestamps(void **state) {
-    (void)state;
+TEST(test_checker_finds_reversed_timestamps) {
     struct real_time checker = {0};
     prepare_write(COMMAND_PUT);
     assert_true(is_in_order(&checker, 10));
@@ -653,6 +627,8 @@ static int setup_strict(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup_strict, teardown);
+
 // Leaders then publish nothing, so everything depends on the gateway.
 static int setup_without_leaders(void **state) {
     fleet_version = CLUSTER_VERSION_LEADER_ORDER - 1;
@@ -664,51 +640,19 @@ static int teardown_without_leaders(void **state) {
     return teardown(state);
 }
 
-static void test_gateway_publishes_outcomes(void **state) {
+TEST_WITH(test_gateway_publishes_outcomes, setup_without_leaders, teardown_without_leaders) {
     test_outcomes_are_published(state);
 }
 
-static void test_gateway_publishes_a_cross_shard_commit(void **state) {
+TEST_WITH(test_gateway_publishes_a_cross_shard_commit, setup_without_leaders,
+          teardown_without_leaders) {
     test_cross_shard_commit_is_published(state);
 }
 
-static void test_gateway_publishes_a_conflict(void **state) {
+TEST_WITH(test_gateway_publishes_a_conflict, setup_without_leaders, teardown_without_leaders) {
     test_retry_sees_the_conflicting_commit(state);
 }
 
-#define GATEWAY_CASE(name) \
-    cmocka_unit_test_setup_teardown(name, setup_without_leaders, teardown_without_leaders)
-#define CASE(name) cmocka_unit_test_setup_teardown(name, setup_strict, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        CASE(test_strong_calls_take_a_floor),
-        CASE(test_a_read_passes_only_writes_of_other_keys),
-        CASE(test_floors_without_a_tick),
-        CASE(test_export_keeps_its_own_time),
-        CASE(test_floor_ignores_an_earlier_tick),
-        CASE(test_waits_of_a_turn_share_a_tick),
-        CASE(test_floor_needs_confirmed_leadership),
-        CASE(test_outcomes_are_published),
-        CASE(test_cross_shard_commit_is_published),
-        CASE(test_reads_publish_what_they_reveal),
-        CASE(test_get_moves_the_mark_only_to_an_expiry),
-        CASE(test_retry_sees_the_conflicting_commit),
-        GATEWAY_CASE(test_gateway_publishes_outcomes),
-        GATEWAY_CASE(test_gateway_publishes_a_cross_shard_commit),
-        GATEWAY_CASE(test_gateway_publishes_a_conflict),
-        CASE(test_delivery_waits_for_publication),
-        CASE(test_calls_without_the_first_shard),
-        CASE(test_cancellation_at_every_step),
-        CASE(test_far_timestamp_fails_alone),
-        CASE(test_mark_stays_below_the_ceiling),
-        CASE(test_new_leader_inherits_the_mark),
-        CASE(test_mark_survives_resharding_and_restarts),
-        CASE(test_floor_stays_readable),
-        CASE(test_checker_finds_reversed_timestamps),
-        CASE(test_a_publication_waits_for_the_clock),
-        CASE(test_a_wait_for_the_clock_ends_on_cancel_and_shutdown),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -24,9 +24,8 @@
 #define GONE(...)                                                                             \
     (&(struct catalog_gone){sizeof((struct node_id[]){__VA_ARGS__}) / sizeof(struct node_id), \
                             {__VA_ARGS__}})
-#define TEST(name) cmocka_unit_test_teardown(name, teardown)
-#define OK(call)   assert_int_equal(call, STATUS_OK)
-#define CALL_NS    UINT64_C(3000000000)
+#define OK(call) assert_int_equal(call, STATUS_OK)
+#define CALL_NS  UINT64_C(3000000000)
 #define AWAIT(condition)                                               \
     for (uint32_t waited = 0; !(condition); waited += FLEET_STEP_MS) { \
         assert_true(waited < 30 * SECOND);                             \

@@ -8,14 +8,16 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_range.h"
 #include "storage/mvcc/mvcc.h"
+#include "tests/lib/test.h"
 
 #include <stdio.h>
 
 // --- Shards ---
 
+TEST_FIXTURE(NULL, teardown);
+
 // Regression: a survivor that had every row was refused, because it had missed a split.
-static void test_a_survivor_that_missed_splits_brings_its_range_back(void **state) {
-    (void)state;
+TEST(test_a_survivor_that_missed_splits_brings_its_range_back) {
     begin();
     stop_node(1);
     split(1);
@@ -32,8 +34,7 @@ static void test_a_survivor_that_missed_splits_brings_its_range_back(void **stat
 }
 
 // Regression: the plan promised nothing for a restarted copy whose log had no committed entry.
-static void test_a_copy_is_complete_until_its_last_applied_write(void **state) {
-    (void)state;
+TEST(test_a_copy_is_complete_until_its_last_applied_write) {
     begin();
     OK(fleet_put(fleet, 4, key(0), 2));
     const struct hlc_ts written =
@@ -53,8 +54,7 @@ static void test_a_copy_is_complete_until_its_last_applied_write(void **state) {
 }
 
 // The middle third has moved to healthy nodes, so the survivor keeps the keys on both sides of it.
-static void test_an_old_copy_yields_to_a_newer_neighbor(void **state) {
-    (void)state;
+TEST(test_an_old_copy_yields_to_a_newer_neighbor) {
     bool finished = false;
     for (uint32_t ms = 0; !finished; ms += 10 * FLEET_STEP_MS + ms / 2) {
         begin();
@@ -78,8 +78,7 @@ static void test_an_old_copy_yields_to_a_newer_neighbor(void **state) {
 
 // Regression: a survivor that had every row was refused, because it had missed a merge. Node 1 has
 // neither entry of the merge, or only one of them.
-static void test_a_survivor_that_missed_a_merge_brings_its_ranges_back(void **state) {
-    (void)state;
+TEST(test_a_survivor_that_missed_a_merge_brings_its_ranges_back) {
     const uint64_t missed[] = {0, LEFT, RIGHT};
     for (uint32_t i = 0; i < 3; i++) {
         begin();
@@ -98,8 +97,7 @@ static void test_a_survivor_that_missed_a_merge_brings_its_ranges_back(void **st
 }
 
 // Regression: a survivor restarted with an old catalog, and removed the shard that it had revived.
-static void test_an_unconfirmed_catalog_retires_nothing(void **state) {
-    (void)state;
+TEST(test_an_unconfirmed_catalog_retires_nothing) {
     begin();
     stop_node(1);
     merge(2, 3);
@@ -114,8 +112,7 @@ static void test_an_unconfirmed_catalog_retires_nothing(void **state) {
 }
 
 // The survivor has two newer neighbors, and replays its cuts before it has the catalog back.
-static void test_replayed_cuts_keep_the_route_to_a_neighbor(void **state) {
-    (void)state;
+TEST(test_replayed_cuts_keep_the_route_to_a_neighbor) {
     begin();
     stop_node(5);
     split(1);
@@ -141,8 +138,7 @@ static void test_replayed_cuts_keep_the_route_to_a_neighbor(void **state) {
 
 // Regression: keys between a newer neighbor and the end of the keyspace were reported as recovered,
 // and then erased.
-static void test_a_cut_reaches_the_end_of_the_keyspace(void **state) {
-    (void)state;
+TEST(test_a_cut_reaches_the_end_of_the_keyspace) {
     begin();
     merge(2, 3);
     fleet_run(fleet, SECOND);
@@ -157,8 +153,7 @@ static void test_a_cut_reaches_the_end_of_the_keyspace(void **state) {
 }
 
 // Regression: the node's tombstone refused the recovered shard, which kept one voter forever.
-static void test_a_merged_shard_returns_to_a_node_that_absorbed_it(void **state) {
-    (void)state;
+TEST(test_a_merged_shard_returns_to_a_node_that_absorbed_it) {
     begin();
     place(0, (uint32_t[]){1, 4, 6}, 0);
     place(3, (uint32_t[]){1, 4, 6}, 0);
@@ -173,8 +168,7 @@ static void test_a_merged_shard_returns_to_a_node_that_absorbed_it(void **state)
 
 // Regression: a survivor restarted with an old catalog, and resumed a move from before the
 // recovery. The controller took the result for an operator's choice, and left it with one voter.
-static void test_a_restarted_survivor_ignores_an_old_placement(void **state) {
-    (void)state;
+TEST(test_a_restarted_survivor_ignores_an_old_placement) {
     begin();
     lose(GONE({1}, {4}));
     struct codec_writer w = fleet_writer(fleet);
@@ -214,8 +208,7 @@ static void leave_a_donor(void) {
 }
 
 // Regression: a copy whose first key had a newer copy was removed, and its other keys were lost.
-static void test_an_old_copy_donates_the_keys_that_only_it_has(void **state) {
-    (void)state;
+TEST(test_an_old_copy_donates_the_keys_that_only_it_has) {
     for (uint32_t ms = 0; ms < 2 * SECOND; ms += 10 * FLEET_STEP_MS + 2 * ms) {
         leave_a_donor();
         lose(GONE({4}, {5}));
@@ -231,8 +224,7 @@ static void test_an_old_copy_donates_the_keys_that_only_it_has(void **state) {
 }
 
 // The new catalog tells node 1 both that LEFT has moved away, and that its copy is needed.
-static void test_a_donor_outlasts_its_removal(void **state) {
-    (void)state;
+TEST(test_a_donor_outlasts_its_removal) {
     leave_a_donor();
     place(0, (uint32_t[]){4, 6, 7}, 0);
     lose(GONE({2}, {3}, {4}, {5}));
@@ -242,8 +234,7 @@ static void test_a_donor_outlasts_its_removal(void **state) {
 }
 
 // RIGHT was merged away, and the union has split again within the range that RIGHT had.
-static void test_a_merged_shard_donates_its_keys(void **state) {
-    (void)state;
+TEST(test_a_merged_shard_donates_its_keys) {
     begin();
     stop_node(1);
     merge(2, 3);
@@ -257,8 +248,7 @@ static void test_a_merged_shard_donates_its_keys(void **state) {
 }
 
 // Node 1 has prepared a transaction with a key in the part that it has to drop.
-static void test_an_old_copy_aborts_what_it_has_prepared(void **state) {
-    (void)state;
+TEST(test_an_old_copy_aborts_what_it_has_prepared) {
     begin();
     prepare();
     stop_node(1);
@@ -275,8 +265,7 @@ static void test_an_old_copy_aborts_what_it_has_prepared(void **state) {
 
 // Regression: all survivors but one had to be stopped, which lost the shards that only they had.
 // LEFT keeps its quorum, and only a read replica has RIGHT. Any survivor can give the order.
-static void test_a_rebuild_keeps_every_survivor(void **state) {
-    (void)state;
+TEST(test_a_rebuild_keeps_every_survivor) {
     for (uint32_t i = 0; i < 4; i++) {
         const uint32_t through = i % 2 == 0 ? 1 : 6;
         begin();
@@ -298,8 +287,7 @@ static void test_a_rebuild_keeps_every_survivor(void **state) {
 }
 
 // Node 6 has no replica of the catalog, so it begins a log of its own.
-static void test_a_new_log_outlasts_a_crash_at_any_step(void **state) {
-    (void)state;
+TEST(test_a_new_log_outlasts_a_crash_at_any_step) {
     for (uint32_t ms = 0; ms < 1500; ms += 2 * FLEET_STEP_MS + ms) {
         begin();
         lose(GONE({1}, {2}, {3}, {4}));
@@ -325,8 +313,7 @@ static enum status create_through(uint32_t node, const char *name) {
 }
 
 // Node 1 is the only voter left, but it was down while node 6 heard of a new keyspace.
-static void test_a_rebuild_takes_the_newest_catalog(void **state) {
-    (void)state;
+TEST(test_a_rebuild_takes_the_newest_catalog) {
     begin();
     stop_node(1);
     OK(create_through(2, "late"));
@@ -340,8 +327,7 @@ static void test_a_rebuild_takes_the_newest_catalog(void **state) {
 
 // Node 2 led the catalog alone for a moment. Its log ends in changes that were overruled, and that
 // give it the highest version. Node 6 has the committed change instead, and must still follow.
-static void test_a_rebuilt_catalog_replaces_every_copy(void **state) {
-    (void)state;
+TEST(test_a_rebuilt_catalog_replaces_every_copy) {
     static struct router_call calls[8];
     begin();
     fleet->nodes[2].side = 1;
@@ -369,8 +355,7 @@ static void test_a_rebuilt_catalog_replaces_every_copy(void **state) {
 }
 
 // The newest catalog says that LEFT has left node 1, which has the last copy and has not heard so.
-static void test_a_replica_that_has_moved_away_is_kept(void **state) {
-    (void)state;
+TEST(test_a_replica_that_has_moved_away_is_kept) {
     begin();
     stop_node(1);
     place(0, (uint32_t[]){3, 4, 5}, 0);
@@ -381,8 +366,7 @@ static void test_a_replica_that_has_moved_away_is_kept(void **state) {
 }
 
 // Node 1 has missed a merge. The survivor of the union fails before it has carried out its order.
-static void test_an_older_copy_is_kept_until_the_survivor_reports(void **state) {
-    (void)state;
+TEST(test_an_older_copy_is_kept_until_the_survivor_reports) {
     begin();
     place(0, (uint32_t[]){4, 5, 6}, 0);
     AWAIT(fleet_replica(fleet, 1, LEFT) == NULL)
@@ -396,8 +380,7 @@ static void test_an_older_copy_is_kept_until_the_survivor_reports(void **state) 
     assert_int_equal(fleet_get(fleet, 7, key(3)), 1);
 }
 
-static void test_only_one_survivor_rebuilds(void **state) {
-    (void)state;
+TEST(test_only_one_survivor_rebuilds) {
     static struct fleet_plan other;
     begin();
     lose(GONE({2}, {3}));
@@ -413,8 +396,7 @@ static void test_only_one_survivor_rebuilds(void **state) {
 }
 
 // Node 6 loses its plan in a crash, and node 7 fails before it can plan again.
-static void test_an_order_that_waits_for_a_failed_survivor_is_replaced(void **state) {
-    (void)state;
+TEST(test_an_order_that_waits_for_a_failed_survivor_is_replaced) {
     begin();
     lose(GONE({2}, {3}));
     order(6, SHARD_CATALOG.v, GONE({2}, {3}));
@@ -435,8 +417,7 @@ static void on_older_plan(struct node_recover_call *call, enum status status, co
 
 // Regression: a recovery finished while a second plan waited for a slow node. That plan recovered
 // the shard again, and the survivor's new voters elected a second leader. Both planners did so.
-static void test_a_plan_that_another_recovery_overtakes_is_refused(void **state) {
-    (void)state;
+TEST(test_a_plan_that_another_recovery_overtakes_is_refused) {
     static struct fleet_plan second;
     static struct node_recover_call older;
     begin();
@@ -462,8 +443,7 @@ static void test_a_plan_that_another_recovery_overtakes_is_refused(void **state)
 }
 
 // Regression: a survivor that crashed before a flush served old rows, and none of a new keyspace.
-static void test_a_restarted_survivor_applies_its_log(void **state) {
-    (void)state;
+TEST(test_a_restarted_survivor_applies_its_log) {
     begin();
     fleet->nodes[1].flushes = false;
     OK(create_through(2, "late"));
@@ -478,8 +458,7 @@ static void test_a_restarted_survivor_applies_its_log(void **state) {
     assert_in_range(codec_load_u64(version.value.data), 2, 3);
 }
 
-static void test_the_region_of_the_catalog_is_named(void **state) {
-    (void)state;
+TEST(test_the_region_of_the_catalog_is_named) {
     fleet = fleet_create(1);
     fleet->region_size = 2;
     set(1, CATALOG_KEY_CATALOG_GROW_AFTER_MS, SECOND);
@@ -493,8 +472,7 @@ static void test_the_region_of_the_catalog_is_named(void **state) {
     AWAIT(node_survey_catalog_region(fleet_catalog(fleet, 1)) == NULL)
 }
 
-static void test_a_move_that_the_catalog_missed_leaves_a_healthy_shard(void **state) {
-    (void)state;
+TEST(test_a_move_that_the_catalog_missed_leaves_a_healthy_shard) {
     begin();
     start_move(0, (uint32_t[]){1, 6, 7}, 0);
     AWAIT(shard_descriptor_is_joint(holder(6, 0)))
@@ -510,34 +488,6 @@ static void test_a_move_that_the_catalog_missed_leaves_a_healthy_shard(void **st
     assert_int_equal(node_health(fleet->nodes[6].core), NODE_SERVES_ALL);
 }
 
-int main(void) {
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_survivor_that_missed_splits_brings_its_range_back),
-        TEST(test_a_copy_is_complete_until_its_last_applied_write),
-        TEST(test_an_old_copy_yields_to_a_newer_neighbor),
-        TEST(test_a_survivor_that_missed_a_merge_brings_its_ranges_back),
-        TEST(test_an_unconfirmed_catalog_retires_nothing),
-        TEST(test_replayed_cuts_keep_the_route_to_a_neighbor),
-        TEST(test_a_cut_reaches_the_end_of_the_keyspace),
-        TEST(test_a_merged_shard_returns_to_a_node_that_absorbed_it),
-        TEST(test_a_restarted_survivor_ignores_an_old_placement),
-        TEST(test_an_old_copy_donates_the_keys_that_only_it_has),
-        TEST(test_a_donor_outlasts_its_removal),
-        TEST(test_a_merged_shard_donates_its_keys),
-        TEST(test_an_old_copy_aborts_what_it_has_prepared),
-        TEST(test_a_rebuild_keeps_every_survivor),
-        TEST(test_a_new_log_outlasts_a_crash_at_any_step),
-        TEST(test_a_rebuild_takes_the_newest_catalog),
-        TEST(test_a_rebuilt_catalog_replaces_every_copy),
-        TEST(test_a_replica_that_has_moved_away_is_kept),
-        TEST(test_an_older_copy_is_kept_until_the_survivor_reports),
-        TEST(test_a_move_that_the_catalog_missed_leaves_a_healthy_shard),
-        TEST(test_only_one_survivor_rebuilds),
-        TEST(test_an_order_that_waits_for_a_failed_survivor_is_replaced),
-        TEST(test_a_plan_that_another_recovery_overtakes_is_refused),
-        TEST(test_a_restarted_survivor_applies_its_log),
-        TEST(test_the_region_of_the_catalog_is_named),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,14 +2,9 @@
 // The keyspace swap on simulated nodes, with something happening between its steps.
 #include "controlplane/node/node_swap.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 #include "txn/command/command_retain.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 #define OLD_KEY SLICE_LITERAL("\0\0\0\1a")
 #define NEW_KEY SLICE_LITERAL("\0\0\0\2a")
@@ -153,10 +148,11 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // --- Cases
 
-static void test_the_old_keyspace_is_sealed_before_the_rename(void **state) {
-    (void)state;
+TEST(test_the_old_keyspace_is_sealed_before_the_rename) {
     assert_int_equal(run_until(NODE_SWAP_RENAME), STATUS_OK);
     assert_int_equal(fleet_put(fleet, 2, OLD_KEY, 3), STATUS_UNAVAILABLE);
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
@@ -165,8 +161,7 @@ static void test_the_old_keyspace_is_sealed_before_the_rename(void **state) {
     assert_int_equal(fleet_put(fleet, 2, NEW_KEY, 3), STATUS_OK);
 }
 
-static void test_the_new_keyspace_begins_at_its_floor(void **state) {
-    (void)state;
+TEST(test_the_new_keyspace_begins_at_its_floor) {
     const struct hlc_ts filled = hlc_from_wall(fleet_true_time_us(fleet));
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
     fleet_run(fleet, 1000);
@@ -177,8 +172,7 @@ static void test_the_new_keyspace_begins_at_its_floor(void **state) {
     assert_int_equal(apply_fence(node_core_apply(core()), shard)->created.v, floor.v);
 }
 
-static void test_a_silent_shard_is_reported(void **state) {
-    (void)state;
+TEST(test_a_silent_shard_is_reported) {
     fleet->nodes[1].side = 1;
     step();
     fleet->nodes[1].side = 0;
@@ -189,8 +183,7 @@ static void test_a_silent_shard_is_reported(void **state) {
 }
 
 // Regression: without a topic, the swap went on, and the shard could still accept commits.
-static void test_a_silent_shard_fails_a_swap_that_is_not_forced(void **state) {
-    (void)state;
+TEST(test_a_silent_shard_fails_a_swap_that_is_not_forced) {
     node_swap_require_empty_outbox(&swap);
     fleet->nodes[1].side = 1;
     step();
@@ -212,8 +205,7 @@ static void pin_new_keyspace(void) {
     retain(NEW_KEY, (struct command_retain){COMMAND_RETAIN_PIN, HLC_ZERO, 1, .ttl_us = HOUR_US});
 }
 
-static void test_a_failed_floor_unseals_the_old_keyspace(void **state) {
-    (void)state;
+TEST(test_a_failed_floor_unseals_the_old_keyspace) {
     pin_new_keyspace();
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_FAILED_PRECONDITION);
     assert_false(swap.stays_sealed);
@@ -221,8 +213,7 @@ static void test_a_failed_floor_unseals_the_old_keyspace(void **state) {
     assert_int_equal(fleet_put(fleet, 2, OLD_KEY, 3), STATUS_OK);
 }
 
-static void test_a_failed_undo_is_reported(void **state) {
-    (void)state;
+TEST(test_a_failed_undo_is_reported) {
     pin_new_keyspace();
     (void)run_until(NODE_SWAP_UNDO);
     fleet->nodes[1].side = 1;
@@ -244,16 +235,14 @@ static void emit(const char *topic) {
     assert_int_equal(fleet_call(fleet, 1, COMMAND_COMMIT, OLD_KEY), STATUS_OK);
 }
 
-static void test_an_empty_outbox_lets_the_swap_pass(void **state) {
-    (void)state;
+TEST(test_an_empty_outbox_lets_the_swap_pass) {
     add_topic(OLD, "jobs", REFUSALS);
     node_swap_require_empty_outbox(&swap);
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
     assert_int_equal(holder(), NEW);
 }
 
-static void test_a_message_emitted_just_before_the_seal_fails_the_swap(void **state) {
-    (void)state;
+TEST(test_a_message_emitted_just_before_the_seal_fails_the_swap) {
     add_topic(OLD, "jobs", REFUSALS);
     node_swap_require_empty_outbox(&swap);
     assert_int_equal(run_until(NODE_SWAP_TOPICS), STATUS_OK);
@@ -264,8 +253,7 @@ static void test_a_message_emitted_just_before_the_seal_fails_the_swap(void **st
     assert_int_equal(fleet_put(fleet, 2, OLD_KEY, 3), STATUS_OK);
 }
 
-static void test_missing_topics_are_copied(void **state) {
-    (void)state;
+TEST(test_missing_topics_are_copied) {
     add_topic(OLD, "jobs", REFUSALS);
     add_topic(OLD, "mail", REFUSALS);
     add_topic(NEW, "mail", REFUSALS + 1);
@@ -275,8 +263,7 @@ static void test_missing_topics_are_copied(void **state) {
 }
 
 // Regression: the second swap found the topic, and left it with default settings.
-static void test_a_second_swap_completes_a_copied_topic(void **state) {
-    (void)state;
+TEST(test_a_second_swap_completes_a_copied_topic) {
     add_topic(OLD, "jobs", REFUSALS);
     step();
     assert_int_not_equal(refusals_of(NEW, "jobs"), REFUSALS);
@@ -285,8 +272,7 @@ static void test_a_second_swap_completes_a_copied_topic(void **state) {
     assert_int_equal(refusals_of(NEW, "jobs"), REFUSALS);
 }
 
-static void test_a_topic_created_after_the_seal_fails_the_rename(void **state) {
-    (void)state;
+TEST(test_a_topic_created_after_the_seal_fails_the_rename) {
     assert_int_equal(run_until(NODE_SWAP_RENAME), STATUS_OK);
     add_topic(OLD, "jobs", REFUSALS);
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_FAILED_PRECONDITION);
@@ -312,8 +298,7 @@ static struct command_backup new_backups(void) {
 }
 
 // Regression: the alert of a stopped backup ended with the replaced keyspace.
-static void test_the_lag_carries_over_until_the_new_keyspace_is_followed(void **state) {
-    (void)state;
+TEST(test_the_lag_carries_over_until_the_new_keyspace_is_followed) {
     const struct hlc_ts saved = follow(OLD_KEY);
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
     assert_false(swap.lacks_alert);
@@ -324,8 +309,7 @@ static void test_the_lag_carries_over_until_the_new_keyspace_is_followed(void **
 }
 
 // Regression: the first follower of the new keyspace ended the alerts of all earlier ones.
-static void test_the_lag_of_each_follower_stays_until_it_is_released(void **state) {
-    (void)state;
+TEST(test_the_lag_of_each_follower_stays_until_it_is_released) {
     struct hlc_ts saved[2] = {follow(OLD_KEY)};
     fleet_run(fleet, 1000);
     saved[1] = now();
@@ -343,8 +327,7 @@ static void test_the_lag_of_each_follower_stays_until_it_is_released(void **stat
     assert_int_equal(new_backups().saved.v, followed.v);
 }
 
-static void test_an_overdue_backup_stays_overdue(void **state) {
-    (void)state;
+TEST(test_an_overdue_backup_stays_overdue) {
     retain(OLD_KEY, (struct command_retain){COMMAND_RETAIN_BACKUP, now(), COMMAND_BACKUP_SCHEDULE,
                                             .ttl_us = 1});
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
@@ -353,8 +336,7 @@ static void test_an_overdue_backup_stays_overdue(void **state) {
     assert_int_equal(backups.saved.v, 0);
 }
 
-static void test_the_pin_of_a_follower_gives_way(void **state) {
-    (void)state;
+TEST(test_the_pin_of_a_follower_gives_way) {
     (void)follow(NEW_KEY);
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
     assert_true(swap.followed);
@@ -368,8 +350,7 @@ static void rename_old_keyspace(void) {
 }
 
 // Regression: the swap succeeded, but the old keyspace stayed writable and kept the grants.
-static void test_a_concurrent_rename_fails_the_swap(void **state) {
-    (void)state;
+TEST(test_a_concurrent_rename_fails_the_swap) {
     assert_int_equal(run_until(NODE_SWAP_FLOOR), STATUS_OK);
     rename_old_keyspace();
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_FAILED_PRECONDITION);
@@ -377,8 +358,7 @@ static void test_a_concurrent_rename_fails_the_swap(void **state) {
 }
 
 // Regression: the undo gave the keyspace its former name back.
-static void test_an_undo_keeps_a_concurrent_rename(void **state) {
-    (void)state;
+TEST(test_an_undo_keeps_a_concurrent_rename) {
     pin_new_keyspace();
     (void)run_until(NODE_SWAP_UNDO);
     struct buf undo;
@@ -394,27 +374,6 @@ static void test_an_undo_keeps_a_concurrent_rename(void **state) {
     assert_int_equal(fleet_put(fleet, 2, OLD_KEY, 3), STATUS_OK);
 }
 
-int main(void) {
-#define SWAP_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        SWAP_TEST(test_the_old_keyspace_is_sealed_before_the_rename),
-        SWAP_TEST(test_the_new_keyspace_begins_at_its_floor),
-        SWAP_TEST(test_a_silent_shard_is_reported),
-        SWAP_TEST(test_a_silent_shard_fails_a_swap_that_is_not_forced),
-        SWAP_TEST(test_a_failed_floor_unseals_the_old_keyspace),
-        SWAP_TEST(test_a_failed_undo_is_reported),
-        SWAP_TEST(test_an_empty_outbox_lets_the_swap_pass),
-        SWAP_TEST(test_a_message_emitted_just_before_the_seal_fails_the_swap),
-        SWAP_TEST(test_missing_topics_are_copied),
-        SWAP_TEST(test_a_second_swap_completes_a_copied_topic),
-        SWAP_TEST(test_a_topic_created_after_the_seal_fails_the_rename),
-        SWAP_TEST(test_the_lag_carries_over_until_the_new_keyspace_is_followed),
-        SWAP_TEST(test_the_lag_of_each_follower_stays_until_it_is_released),
-        SWAP_TEST(test_an_overdue_backup_stays_overdue),
-        SWAP_TEST(test_the_pin_of_a_follower_gives_way),
-        SWAP_TEST(test_a_concurrent_rename_fails_the_swap),
-        SWAP_TEST(test_an_undo_keeps_a_concurrent_rename),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,14 +4,10 @@
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/cleanup/node_cleanup.h"
+#include "tests/lib/test.h"
 #include "tests/sim/merge_fixture.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 // The keyspace that is erased. Its shard ids start at THIRD.
 enum { KEYSPACE = 2, SHARDS = 2 * NODE_TOMBSTONES_BATCH };
@@ -63,9 +59,10 @@ static void age_and_flush(void) {
     fleet_run(fleet, 4 * SECOND);
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // Regression: every removed shard kept a record in memory and in the log.
-static void test_only_tombstones_of_unlisted_shards_are_dropped(void **state) {
-    (void)state;
+TEST(test_only_tombstones_of_unlisted_shards_are_dropped) {
     merge();
     expect_merged(2, 1);
     create_keyspace();
@@ -93,8 +90,7 @@ static void test_only_tombstones_of_unlisted_shards_are_dropped(void **state) {
     expect_both(1, 1);
 }
 
-static void test_tombstones_stay_until_splits_are_applied_and_flushed(void **state) {
-    (void)state;
+TEST(test_tombstones_stay_until_splits_are_applied_and_flushed) {
     struct fleet_node *node = &fleet->nodes[3];
     create_keyspace();
     erase_keyspace(KEYSPACE);
@@ -119,8 +115,7 @@ static void test_tombstones_stay_until_splits_are_applied_and_flushed(void **sta
 
 // Node 4 loses its copy of the catalog, and hears only node 3, which still has the erased shards.
 // Together they would be a quorum.
-static void test_an_outdated_catalog_reopens_no_shard(void **state) {
-    (void)state;
+TEST(test_an_outdated_catalog_reopens_no_shard) {
     assert_int_equal(fleet_join(fleet, 1), 4);
     fleet_run(fleet, 3 * SECOND);
     create_keyspace();
@@ -146,8 +141,7 @@ static void test_an_outdated_catalog_reopens_no_shard(void **state) {
 }
 
 // A node may be erasing all the time, and should not flush for each batch.
-static void test_one_flush_during_an_erasure_is_enough(void **state) {
-    (void)state;
+TEST(test_one_flush_during_an_erasure_is_enough) {
     struct node_core *core = fleet->nodes[1].core;
     create_keyspace();
     erase_keyspace(KEYSPACE);
@@ -159,16 +153,4 @@ static void test_one_flush_during_an_erasure_is_enough(void **state) {
     assert_true(node_core_flush_begin(core));
     node_core_flush_done(core, true);
     AWAIT(tombstones(1, THIRD, SHARDS) == 0)
-}
-
-#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_only_tombstones_of_unlisted_shards_are_dropped),
-        TEST(test_tombstones_stay_until_splits_are_applied_and_flushed),
-        TEST(test_an_outdated_catalog_reopens_no_shard),
-        TEST(test_one_flush_during_an_erasure_is_enough),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,16 +5,13 @@
 #include "controlplane/node/node_split.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 #include "txn/command/command_act.h"
 #include "txn/command/command_records.h"
 #include "txn/outbox/outbox.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-
-#include <cmocka.h>
 
 #define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
 #define LOW       KEY("a")
@@ -209,11 +206,12 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // --- Cases
 
 // Regression: a message that committed after the count was discarded.
-static void test_a_late_emit_prevents_the_deletion(void **state) {
-    (void)state;
+TEST(test_a_late_emit_prevents_the_deletion) {
     run_until(NODE_TOPIC_CLOSE);
     assert_int_equal(emit(HIGH, TOPIC), STATUS_OK);
     assert_int_equal(run_until(NODE_TOPIC_DONE), STATUS_FAILED_PRECONDITION);
@@ -221,8 +219,7 @@ static void test_a_late_emit_prevents_the_deletion(void **state) {
     assert_int_equal(emit(LOW, TOPIC), STATUS_OK);
 }
 
-static void test_a_prepared_emit_prevents_the_deletion(void **state) {
-    (void)state;
+TEST(test_a_prepared_emit_prevents_the_deletion) {
     run_until(NODE_TOPIC_CLOSE);
     assert_int_equal(prepare_emit(1), STATUS_OK);
     run_until(NODE_TOPIC_RECOUNT);
@@ -232,8 +229,7 @@ static void test_a_prepared_emit_prevents_the_deletion(void **state) {
     assert_int_equal(run_until(NODE_TOPIC_DONE), STATUS_FAILED_PRECONDITION);
 }
 
-static void test_a_closed_topic_blocks_emits(void **state) {
-    (void)state;
+TEST(test_a_closed_topic_blocks_emits) {
     run_until(NODE_TOPIC_FENCE);
     split(HIGH);
     run_until(NODE_TOPIC_FINISH);
@@ -247,16 +243,14 @@ static void test_a_closed_topic_blocks_emits(void **state) {
     assert_int_equal(emit(HIGH, TOPIC), STATUS_NOT_FOUND);
 }
 
-static void test_a_closed_topic_blocks_imports(void **state) {
-    (void)state;
+TEST(test_a_closed_topic_blocks_imports) {
     run_until(NODE_TOPIC_FINISH);
     assert_int_equal(import_message(), STATUS_UNAVAILABLE);
     change_topic(CATALOG_TOPIC_REOPEN);
     assert_int_equal(import_message(), STATUS_OK);
 }
 
-static void test_a_closed_topic_blocks_requeues(void **state) {
-    (void)state;
+TEST(test_a_closed_topic_blocks_requeues) {
     run_until(NODE_TOPIC_CLOSE);
     assert_int_equal(emit(LOW, TOPIC), STATUS_OK);
     const struct hlc_ts commit = last.certificate.timestamp;
@@ -274,8 +268,7 @@ static void on_proposed(struct replica_proposal *proposal,
     calling = false;
 }
 
-static void test_a_leader_waits_for_its_catalog(void **state) {
-    (void)state;
+TEST(test_a_leader_waits_for_its_catalog) {
     const uint64_t version = catalog_version(fleet_catalog(fleet, 1)) + 20;
     struct codec_writer w = fleet_writer(fleet);
     command_fence_order_encode(
@@ -302,8 +295,7 @@ static void test_a_leader_waits_for_its_catalog(void **state) {
     assert_int_equal(emit(HIGH, TOPIC), STATUS_OK);
 }
 
-static void test_a_stalled_deletion_is_undone(void **state) {
-    (void)state;
+TEST(test_a_stalled_deletion_is_undone) {
     run_until(NODE_TOPIC_FINISH);
     restart_all();
     assert_int_not_equal(settings().closed, 0);
@@ -314,8 +306,7 @@ static void test_a_stalled_deletion_is_undone(void **state) {
     assert_false(settings().deleted);
 }
 
-static void test_a_slow_deletion_succeeds(void **state) {
-    (void)state;
+TEST(test_a_slow_deletion_succeeds) {
     while (deletion.phase != NODE_TOPIC_DONE) {
         step();
         fleet_run(fleet, 3000);
@@ -324,8 +315,7 @@ static void test_a_slow_deletion_succeeds(void **state) {
 }
 
 // Regression: the purge kept scanning forever.
-static void test_the_purge_ends_after_prepared_emits(void **state) {
-    (void)state;
+TEST(test_the_purge_ends_after_prepared_emits) {
     assert_int_equal(prepare_emit(1), STATUS_OK);
     change_topic(CATALOG_TOPIC_FORCE);
     fleet_run(fleet, 4500);
@@ -340,8 +330,7 @@ static void test_the_purge_ends_after_prepared_emits(void **state) {
 }
 
 // The left shard's leader has finished its purge, and the right one's is between two passes.
-static void test_the_purge_covers_absorbed_keys(void **state) {
-    (void)state;
+TEST(test_the_purge_covers_absorbed_keys) {
     assert_int_equal(prepare_emit(1), STATUS_OK);
     change_topic(CATALOG_TOPIC_FORCE);
     struct codec_writer w = fleet_writer(fleet);
@@ -352,21 +341,6 @@ static void test_the_purge_covers_absorbed_keys(void **state) {
     assert_false(has_messages(HIGH));
 }
 
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        CASE(test_a_late_emit_prevents_the_deletion),
-        CASE(test_a_prepared_emit_prevents_the_deletion),
-        CASE(test_a_closed_topic_blocks_emits),
-        CASE(test_a_closed_topic_blocks_imports),
-        CASE(test_a_closed_topic_blocks_requeues),
-        CASE(test_a_leader_waits_for_its_catalog),
-        CASE(test_a_stalled_deletion_is_undone),
-        CASE(test_a_slow_deletion_succeeds),
-        CASE(test_the_purge_ends_after_prepared_emits),
-        CASE(test_the_purge_covers_absorbed_keys),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

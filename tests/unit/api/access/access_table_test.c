@@ -5,15 +5,12 @@
 #include "api/access/access_table.h"
 
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { GRANTS_MAX = 24, KEYSPACES = 2, ROUNDS = 1500, SPANS = 20, KEY_COUNT = 1 + 5 + 25 + 125 };
 static const uint8_t LETTERS[] = {0x00, 0x01, 0xFE, 0xFF, 0x02};
@@ -125,10 +122,9 @@ static uint32_t model_count(const struct world *self, const struct access_span *
 
 // --- Tests ---
 
-static void test_cover_agrees_with_the_model(void **state) {
+TEST(test_cover_agrees_with_the_model) {
     struct world world;
     uint32_t outcomes[2] = {0};
-    (void)state;
     for (uint64_t seed = 1; seed <= ROUNDS; seed++) {
         draw_grants(&world, seed);
         struct access_table *table = table_of(&world);
@@ -170,9 +166,8 @@ static void check_clip(const struct world *world, const struct access_rights *ri
     assert_true(model_allows(world, range->keyspace, word_slice(&last), ACCESS_READ));
 }
 
-static void test_clip_agrees_with_the_model(void **state) {
+TEST(test_clip_agrees_with_the_model) {
     struct world world;
-    (void)state;
     for (uint64_t seed = 1; seed <= ROUNDS / 2; seed++) {
         draw_grants(&world, seed);
         struct access_table *table = table_of(&world);
@@ -187,10 +182,9 @@ static void test_clip_agrees_with_the_model(void **state) {
 
 // Goal: whichever grant goes, a stream notices if it has used a key of it, and a stream of one span
 // notices only then.
-static void test_held_spans_notice_a_lost_grant(void **state) {
+TEST(test_held_spans_notice_a_lost_grant) {
     struct world world;
     uint32_t losses = 0;
-    (void)state;
     for (uint64_t seed = 1; seed <= ROUNDS; seed++) {
         struct access_span used[SPANS];
         uint32_t count = 0;
@@ -221,12 +215,11 @@ static void test_held_spans_notice_a_lost_grant(void **state) {
     assert_true(losses > ROUNDS / 10);
 }
 
-static void test_roles_of_the_cluster(void **state) {
+TEST(test_roles_of_the_cluster) {
     struct world world = {.grants = {{.user = "boss", .role = CATALOG_ROLE_ADMIN},
                                      {.user = "watcher", .role = CATALOG_ROLE_OPERATOR},
                                      {.user = "app", .role = CATALOG_ROLE_WRITER}},
                           .count = 3};
-    (void)state;
     struct access_table *table = table_of(&world);
     static const char *const users[] = {"boss", "watcher", "app", "stranger"};
     for (uint32_t i = 0; i < 4; i++) {
@@ -238,11 +231,10 @@ static void test_roles_of_the_cluster(void **state) {
     access_table_unref(table);
 }
 
-static void test_a_writer_of_all_keyspaces_only_reads_that_of_the_jobs(void **state) {
+TEST(test_a_writer_of_all_keyspaces_only_reads_that_of_the_jobs) {
     static const struct catalog_keyspace shop = {.id = 1, .name = "shop"};
     static const struct catalog_keyspace jobs = {.id = 2, .name = "lightcone-jobs"};
     static const struct catalog_grant grant = {.user = "app", .role = CATALOG_ROLE_WRITER};
-    (void)state;
     struct access_table *table = access_table_create(
         &(struct access_source){.grants = (const struct catalog_grant *[]){&grant},
                                 .grant_count = 1,
@@ -254,15 +246,4 @@ static void test_a_writer_of_all_keyspaces_only_reads_that_of_the_jobs(void **st
     assert_false(access_rights_cover(rights, &(struct access_span){.keyspace = 2}, ACCESS_WRITE));
     assert_false(access_rights_write_some(rights, 2));
     access_table_unref(table);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_cover_agrees_with_the_model),
-        cmocka_unit_test(test_clip_agrees_with_the_model),
-        cmocka_unit_test(test_held_spans_notice_a_lost_grant),
-        cmocka_unit_test(test_roles_of_the_cluster),
-        cmocka_unit_test(test_a_writer_of_all_keyspaces_only_reads_that_of_the_jobs),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

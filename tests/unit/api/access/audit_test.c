@@ -4,17 +4,13 @@
 
 #include "api/proto/lightcone.pb-c.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 struct world {
     char path[512];
@@ -38,6 +34,8 @@ static int teardown(void **state) {
     return unlink(world->path);
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // Returns how often the file has the text.
 static uint32_t count(struct world *self, const char *wanted) {
     FILE *file = fopen(self->path, "r");
@@ -59,7 +57,7 @@ static void refuse(struct world *self, const char *user, uint64_t now_ns) {
     audit_refuse(self->audit, &refusal, now_ns);
 }
 
-static void test_first_refusal_at_once_then_sums(void **state) {
+TEST(test_first_refusal_at_once_then_sums) {
     struct world *world = *state;
     for (int i = 0; i < 6; i++) {
         refuse(world, "app", 1);
@@ -85,7 +83,7 @@ static void test_first_refusal_at_once_then_sums(void **state) {
     assert_int_equal(count(world, " n=5\n"), 1);
 }
 
-static void test_a_flood_of_kinds_is_one_sum(void **state) {
+TEST(test_a_flood_of_kinds_is_one_sum) {
     struct world *world = *state;
     for (int i = 0; i < AUDIT_KINDS_MAX + 1000; i++) {
         char user[16];
@@ -97,7 +95,7 @@ static void test_a_flood_of_kinds_is_one_sum(void **state) {
     assert_int_equal(count(world, "reason=many count=999\n"), 1);
 }
 
-static void test_a_lost_line_keeps_its_number(void **state) {
+TEST(test_a_lost_line_keeps_its_number) {
     struct world *world = *state;
     const struct audit_call call = {"root", 0, "", "Admin.ClusterInit"};
     const uint64_t errors = log_error_count();
@@ -115,10 +113,9 @@ static void test_a_lost_line_keeps_its_number(void **state) {
         1);
 }
 
-static void test_target_tells_fields_and_hides_keys(void **state) {
+TEST_WITH(test_target_tells_fields_and_hides_keys, NULL, NULL) {
     char text[AUDIT_TARGET_SIZE];
     uint8_t key[] = {'a', 'b', 'c'};
-    (void)state;
     Lightcone__V1__GrantAddRequest grant = LIGHTCONE__V1__GRANT_ADD_REQUEST__INIT;
     grant.user = (char[]){"a\" result=OK\n"};
     grant.role = LIGHTCONE__V1__ROLE__ROLE_WRITER;
@@ -145,14 +142,4 @@ static void test_target_tells_fields_and_hides_keys(void **state) {
     audit_target(&block.base, text);
     assert_memory_equal(text, "nodes:3,1,0", strlen("nodes:3,1,0"));
     assert_string_equal(text + strlen(text) - 3, "...");
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_first_refusal_at_once_then_sums, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_flood_of_kinds_is_one_sum, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_lost_line_keeps_its_number, setup, teardown),
-        cmocka_unit_test(test_target_tells_fields_and_hides_keys),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

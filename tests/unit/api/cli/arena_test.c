@@ -3,14 +3,10 @@
 
 #include "api/cli/base/parallel.h"
 #include "api/cli/base/wait.h"
+#include "tests/lib/test.h"
 
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
 
 enum { WORKER_COUNT = 8 };
 
@@ -18,8 +14,7 @@ static void count_destruction(void *counter) {
     ++*(int *)counter;
 }
 
-static void test_arena_release_spares_older_and_kept_objects(void **state) {
-    (void)state;
+TEST(test_arena_release_spares_older_and_kept_objects) {
     int destroyed[3] = {0};
     (void)arena_own(&destroyed[0], count_destruction);
     const size_t mark = arena_mark();
@@ -31,8 +26,7 @@ static void test_arena_release_spares_older_and_kept_objects(void **state) {
     assert_memory_equal(destroyed, ((int[]){1, 1, 1}), sizeof(destroyed));
 }
 
-static void test_wait_holds_one_round_at_a_time(void **state) {
-    (void)state;
+TEST(test_wait_holds_one_round_at_a_time) {
     int before = 0;
     int destroyed = 0;
     int rounds = 0;
@@ -47,8 +41,7 @@ static void test_wait_holds_one_round_at_a_time(void **state) {
     arena_release(0, NULL);
 }
 
-static void test_wait_that_times_out_keeps_its_last_round(void **state) {
-    (void)state;
+TEST(test_wait_that_times_out_keeps_its_last_round) {
     int destroyed = 0;
     struct wait wait = wait_start(0, 0);
     (void)arena_own(&destroyed, count_destruction);
@@ -68,8 +61,7 @@ static void meet(void *meeting, size_t index) {
     (void)pthread_barrier_wait(&self->barrier);
 }
 
-static void test_parallel_for_moves_objects_to_the_caller(void **state) {
-    (void)state;
+TEST(test_parallel_for_moves_objects_to_the_caller) {
     struct meeting meeting = {.destroyed = {0}};
     assert_int_equal(pthread_barrier_init(&meeting.barrier, NULL, WORKER_COUNT), 0);
     parallel_for(WORKER_COUNT, meet, &meeting);
@@ -79,14 +71,4 @@ static void test_parallel_for_moves_objects_to_the_caller(void **state) {
         assert_int_equal(meeting.destroyed[i], 1);
     }
     (void)pthread_barrier_destroy(&meeting.barrier);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_arena_release_spares_older_and_kept_objects),
-        cmocka_unit_test(test_wait_holds_one_round_at_a_time),
-        cmocka_unit_test(test_wait_that_times_out_keeps_its_last_round),
-        cmocka_unit_test(test_parallel_for_moves_objects_to_the_caller),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

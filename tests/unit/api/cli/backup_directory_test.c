@@ -1,16 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writeback in a backup directory. This program replaces the C library's sync_file_range.
 #include "api/cli/backup/store/backup_store.h"
+#include "tests/lib/test.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 static int writeback_error;
 static int writeback_count;
@@ -44,23 +40,13 @@ static enum status append_3_mib(int error) {
     return st;
 }
 
-static void test_backup_directory_writes_back_as_it_goes(void **state) {
-    (void)state;
+TEST(test_backup_directory_writes_back_as_it_goes) {
     assert_int_equal(append_3_mib(0), STATUS_OK);
     assert_int_equal(writeback_count, 3);
 }
 
-static void test_backup_directory_reports_a_failed_writeback(void **state) {
-    (void)state;
+TEST(test_backup_directory_reports_a_failed_writeback) {
     assert_int_equal(append_3_mib(EIO), STATUS_IO);
     assert_int_equal(append_3_mib(ENOSPC), STATUS_IO);
     assert_int_equal(append_3_mib(ENOSYS), STATUS_OK);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_backup_directory_writes_back_as_it_goes),
-        cmocka_unit_test(test_backup_directory_reports_a_failed_writeback),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

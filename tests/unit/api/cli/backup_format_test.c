@@ -2,17 +2,12 @@
 // What the cipher of backups and the reader of S3 listings must refuse.
 #include "api/cli/backup/store/backup_store.h"
 #include "api/cli/backup/store/s3_internal.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
 
 // Goal: a block does not decrypt at another position, in another file, or in a rewritten file.
-static void test_backup_cipher_binds_a_block_to_its_place(void **state) {
-    (void)state;
+TEST(test_backup_cipher_binds_a_block_to_its_place) {
     const struct backup_key key = {.size = BACKUP_KEY_SIZE};
     char salt[BACKUP_SALT_TEXT_SIZE];
     struct backup_cipher cipher;
@@ -37,8 +32,7 @@ static void test_backup_cipher_binds_a_block_to_its_place(void **state) {
 }
 
 // Goal: a listing that may lack backups is an error.
-static void test_s3_xml_refuses_an_incomplete_listing(void **state) {
-    (void)state;
+TEST(test_s3_xml_refuses_an_incomplete_listing) {
     const char *pages[] = {"", "<html/>", "<ListBucketResult><IsTruncated>false</IsTruncated>",
                            "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>"};
     json_t *names = json_object();
@@ -50,12 +44,4 @@ static void test_s3_xml_refuses_an_incomplete_listing(void **state) {
     }
     buf_deinit(&token);
     json_decref(names);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_backup_cipher_binds_a_block_to_its_place),
-        cmocka_unit_test(test_s3_xml_refuses_an_incomplete_listing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,14 +2,10 @@
 // Which keyspace had a name at a time, when the evidence is incomplete.
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/base/text.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define BACKUP(id, name, time) \
     { .cluster_id = "c1", .keyspace_id = (id), .keyspace = "" name, .timestamp = (time) }
@@ -60,8 +56,7 @@ static void check(struct evidence *evidence, uint64_t at, const char *expected) 
     json_decref(cluster);
 }
 
-static void test_manifests_alone_give_a_name_to_its_latest_keyspace(void **state) {
-    (void)state;
+TEST(test_manifests_alone_give_a_name_to_its_latest_keyspace) {
     struct evidence evidence = {
         .backups = {BACKUP(1, "a", 10), BACKUP(2, "a", 20), BACKUP(2, "b", 30)}};
     check(&evidence, 15, "1=a");
@@ -71,8 +66,7 @@ static void test_manifests_alone_give_a_name_to_its_latest_keyspace(void **state
     check(&evidence, 35, "2=b 3=c");
 }
 
-static void test_a_later_snapshot_dates_its_changes(void **state) {
-    (void)state;
+TEST(test_a_later_snapshot_dates_its_changes) {
     struct evidence evidence = {
         .before = "{'timestamp':10,'keyspaces':[{'id':1,'name':'a'},{'id':2,'name':'b'}]}",
         .after = "{'timestamp':90,'keyspaces':[{'id':1,'name':'a','deleted':true,'since':20},"
@@ -84,8 +78,7 @@ static void test_a_later_snapshot_dates_its_changes(void **state) {
 }
 
 // Below cluster version 12 renames have no time, and neither has an erasure.
-static void test_an_undated_change_is_uncertain_only_while_unobserved(void **state) {
-    (void)state;
+TEST(test_an_undated_change_is_uncertain_only_while_unobserved) {
     struct evidence evidence = {
         .before = "{'timestamp':10,'keyspaces':[{'id':1,'name':'a'},{'id':2,'name':'b'},"
                   "{'id':3,'name':'c'}]}",
@@ -96,8 +89,7 @@ static void test_an_undated_change_is_uncertain_only_while_unobserved(void **sta
 }
 
 // a becomes tmp, b becomes a at 30, and tmp becomes b at 40.
-static void test_an_unobserved_name_is_not_shared(void **state) {
-    (void)state;
+TEST(test_an_unobserved_name_is_not_shared) {
     struct evidence evidence = {
         .before = "{'timestamp':10,'keyspaces':[{'id':1,'name':'a'},{'id':2,'name':'b'}]}",
         .after = "{'timestamp':90,'keyspaces':[{'id':1,'name':'b','since':40},"
@@ -105,8 +97,7 @@ static void test_an_unobserved_name_is_not_shared(void **state) {
     check(&evidence, 35, "1=b? 2=a");
 }
 
-static void test_a_backup_does_not_backdate_a_rename(void **state) {
-    (void)state;
+TEST(test_a_backup_does_not_backdate_a_rename) {
     struct evidence evidence = {
         .backups = {BACKUP(1, "b", 20)},
         .before = "{'timestamp':10,'keyspaces':[{'id':1,'name':'a'}]}",
@@ -117,8 +108,7 @@ static void test_a_backup_does_not_backdate_a_rename(void **state) {
 }
 
 // Regression: after two unobserved renames, the first name seemed to last until the second.
-static void test_a_missed_rename_is_ambiguous_while_unobserved(void **state) {
-    (void)state;
+TEST(test_a_missed_rename_is_ambiguous_while_unobserved) {
     struct evidence evidence = {
         .before = "{'timestamp':10,'confirmed_until':15,"
                   "'keyspaces':[{'id':1,'name':'a','since':5},{'id':2,'name':'x','since':6}]}",
@@ -132,8 +122,7 @@ static void test_a_missed_rename_is_ambiguous_while_unobserved(void **state) {
     check(&evidence, 30, "1=b 2=x");
 }
 
-static void test_without_stamps_any_change_may_be_a_rename(void **state) {
-    (void)state;
+TEST(test_without_stamps_any_change_may_be_a_rename) {
     struct evidence evidence = {
         .before = "{'timestamp':10,'unstamped':true,"
                   "'keyspaces':[{'id':1,'name':'a','version':1},{'id':2,'name':'b','version':2}]}",
@@ -146,24 +135,9 @@ static void test_without_stamps_any_change_may_be_a_rename(void **state) {
     check(&evidence, 50, "1=a! 2=b!");
 }
 
-static void test_later_manifests_reveal_a_migration(void **state) {
-    (void)state;
+TEST(test_later_manifests_reveal_a_migration) {
     struct evidence evidence = {.backups = {BACKUP(1, "a", 10), BACKUP(2, "b", 10),
                                             BACKUP(1, "old", 30), BACKUP(2, "a", 30)}};
     check(&evidence, 20, "1=a! 2=b!");
     check(&evidence, 30, "1=old 2=a");
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_manifests_alone_give_a_name_to_its_latest_keyspace),
-        cmocka_unit_test(test_a_later_snapshot_dates_its_changes),
-        cmocka_unit_test(test_an_undated_change_is_uncertain_only_while_unobserved),
-        cmocka_unit_test(test_an_unobserved_name_is_not_shared),
-        cmocka_unit_test(test_a_backup_does_not_backdate_a_rename),
-        cmocka_unit_test(test_a_missed_rename_is_ambiguous_while_unobserved),
-        cmocka_unit_test(test_without_stamps_any_change_may_be_a_rename),
-        cmocka_unit_test(test_later_manifests_reveal_a_migration),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

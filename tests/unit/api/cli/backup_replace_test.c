@@ -2,20 +2,16 @@
 // The parts of an in-place restore that need no cluster.
 #include "api/cli/backup/restore/backup_restore_internal.h"
 #include "api/cli/backup/staging/backup_staging.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 #define DAY      (UINT64_C(86400000000) << 12)
 #define MARKED   "0123456789abcdef012310cc10cc10cc"
 #define UNMARKED "0123456789abcdef0123456789abcdef"
 
-static void test_backup_keys_overflow_only_with_distinct_keys(void **state) {
-    (void)state;
+TEST(test_backup_keys_overflow_only_with_distinct_keys) {
     struct backup_keys keys = {.size_left = 1000};
     for (int i = 0; i < 1000; i++) {
         backup_keys_add(&keys, SLICE_LITERAL("same"));
@@ -39,8 +35,7 @@ static bool skips(const char *value, uint64_t expires_at) {
     return skipped;
 }
 
-static void test_backup_locks_are_recognised_on_either_side(void **state) {
-    (void)state;
+TEST(test_backup_locks_are_recognised_on_either_side) {
     assert_true(skips(MARKED, 2 * DAY));
     assert_true(skips(MARKED " leader", 2 * DAY));
     assert_false(skips(UNMARKED, 2 * DAY));
@@ -50,8 +45,7 @@ static void test_backup_locks_are_recognised_on_either_side(void **state) {
     assert_false(skips("0123", 2 * DAY));
 }
 
-static void test_backup_plan_fits_a_fence_and_rejects_other_notes(void **state) {
-    (void)state;
+TEST(test_backup_plan_fits_a_fence_and_rejects_other_notes) {
     const uint64_t ten_years_ms = 3660 * UINT64_C(86400000);
     const struct backup_plan plan = {.flags = UINT8_MAX,
                                      .retention_ms = ten_years_ms,
@@ -74,13 +68,4 @@ static void test_backup_plan_fits_a_fence_and_rejects_other_notes(void **state) 
     assert_int_equal(buf_append(&note, SLICE_LITERAL("x")), STATUS_OK);
     assert_int_equal(backup_plan_decode(buf_slice(&note), &read, &err), STATUS_NOT_SUPPORTED);
     buf_deinit(&note);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_backup_keys_overflow_only_with_distinct_keys),
-        cmocka_unit_test(test_backup_locks_are_recognised_on_either_side),
-        cmocka_unit_test(test_backup_plan_fits_a_fence_and_rejects_other_notes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

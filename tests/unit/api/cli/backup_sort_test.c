@@ -2,14 +2,11 @@
 // The external sort of a backup's log, against an array.
 #include "api/cli/backup/format/backup_format.h"
 #include "dataplane/base/checksum.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
-
-#include <cmocka.h>
 
 enum { KEYS = 256, CHANGES = 3000, NOW = 100, VALUE_SIZE = 700 };
 
@@ -46,8 +43,7 @@ static void check_sort(size_t memory_size) {
 }
 
 // Goal: the result is the same with one run per row, with a few, and with all in memory.
-static void test_backup_sort_yields_the_newest_version_of_each_key(void **state) {
-    (void)state;
+TEST(test_backup_sort_yields_the_newest_version_of_each_key) {
     const char *directory = getenv("TEST_TMPDIR");
     assert_int_equal(setenv("TMPDIR", directory != NULL ? directory : "", 1), 0);
     check_sort(1);
@@ -56,8 +52,7 @@ static void test_backup_sort_yields_the_newest_version_of_each_key(void **state)
 }
 
 // Goal: a row that cannot be spilled is an error.
-static void test_backup_sort_reports_an_unusable_directory(void **state) {
-    (void)state;
+TEST(test_backup_sort_reports_an_unusable_directory) {
     const struct backup_manifest backup = {.store = &(struct backup_store){0}};
     struct backup_sort *sort = backup_sort_create(&backup, 1);
     assert_int_equal(setenv("TMPDIR", "/dev/null", 1), 0);
@@ -65,12 +60,4 @@ static void test_backup_sort_reports_an_unusable_directory(void **state) {
                      STATUS_IO);
     struct backup_source *rows = backup_sort_finish(sort, NULL, 0);
     rows->close(rows);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_backup_sort_yields_the_newest_version_of_each_key),
-        cmocka_unit_test(test_backup_sort_reports_an_unusable_directory),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

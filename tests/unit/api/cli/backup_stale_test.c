@@ -2,13 +2,9 @@
 // Which of two saved parts of the catalog a restore uses.
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { UNKNOWN = 0 };
 
@@ -34,8 +30,7 @@ static bool later_wins(json_t *earlier, json_t *later) {
     return wins;
 }
 
-static void test_a_stale_part_needs_a_higher_version(void **state) {
-    (void)state;
+TEST(test_a_stale_part_needs_a_higher_version) {
     assert_false(later_wins(fresh(5), stale(4)));
     assert_false(later_wins(fresh(5), stale(5)));
     assert_true(later_wins(fresh(5), stale(6)));
@@ -43,24 +38,13 @@ static void test_a_stale_part_needs_a_higher_version(void **state) {
     assert_true(later_wins(stale(5), stale(6)));
 }
 
-static void test_a_fresh_part_wins_after_a_reset(void **state) {
-    (void)state;
+TEST(test_a_fresh_part_wins_after_a_reset) {
     assert_true(later_wins(fresh(5), fresh(4)));
     assert_true(later_wins(stale(5), fresh(4)));
 }
 
-static void test_time_decides_if_a_version_is_unknown(void **state) {
-    (void)state;
+TEST(test_time_decides_if_a_version_is_unknown) {
     assert_true(later_wins(fresh(5), stale(UNKNOWN)));
     assert_true(later_wins(fresh(UNKNOWN), stale(5)));
     assert_true(later_wins(json_object(), stale(UNKNOWN)));
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_stale_part_needs_a_higher_version),
-        cmocka_unit_test(test_a_fresh_part_wins_after_a_reset),
-        cmocka_unit_test(test_time_decides_if_a_version_is_unknown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

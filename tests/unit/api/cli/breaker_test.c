@@ -2,12 +2,9 @@
 // Which failures count against a message, and what is sent while the endpoint seems down.
 #include "api/cli/sink/breaker.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "tests/lib/test.h"
 
-#include <cmocka.h>
+#include <stdint.h>
 
 enum { CONCURRENCY = 32, KEYS = 20, GOOD = 1000 };
 
@@ -28,6 +25,8 @@ static int tear_down(void **state) {
     test_free(f);
     return 0;
 }
+
+TEST_FIXTURE(set_up, tear_down);
 
 static void advance(struct fixture *f, uint64_t ms) {
     f->now_ns += ms * 1000000;
@@ -83,7 +82,7 @@ static void fail_all(struct fixture *f, enum breaker_result result, enum breaker
 }
 
 // Regression: minutes of HTTP 404 dead-lettered messages, and their successors passed them.
-static void test_breaker_an_outage_counts_against_no_message(void **state) {
+TEST(test_breaker_an_outage_counts_against_no_message) {
     struct fixture *f = *state;
     succeed(f);
     for (enum breaker_result result = BREAKER_REJECTED; result < BREAKER_RESULT_COUNT; result++) {
@@ -96,7 +95,7 @@ static void test_breaker_an_outage_counts_against_no_message(void **state) {
     assert_int_equal(f->breaker.pause_s, 0);
 }
 
-static void test_breaker_an_outage_that_starts_amid_successes_counts_nothing(void **state) {
+TEST(test_breaker_an_outage_that_starts_amid_successes_counts_nothing) {
     struct fixture *f = *state;
     struct breaker_attempt first = start(f, 1);
     const struct breaker_attempt second = start(f, 2);
@@ -115,7 +114,7 @@ static void test_breaker_an_outage_that_starts_amid_successes_counts_nothing(voi
     }
 }
 
-static void test_breaker_a_failure_that_outlasts_its_outage_does_not_count(void **state) {
+TEST(test_breaker_a_failure_that_outlasts_its_outage_does_not_count) {
     struct fixture *f = *state;
     fail_all(f, BREAKER_REJECTED, BREAKER_RELEASE);
     succeed(f);
@@ -129,7 +128,7 @@ static void test_breaker_a_failure_that_outlasts_its_outage_does_not_count(void 
 }
 
 // The rejection must be certain, as with --trust-rejections.
-static void test_breaker_without_other_traffic_only_a_rejection_counts(void **state) {
+TEST(test_breaker_without_other_traffic_only_a_rejection_counts) {
     struct fixture *f = *state;
     succeed(f);
     for (int i = 0; i < 20; i++) {
@@ -140,7 +139,7 @@ static void test_breaker_without_other_traffic_only_a_rejection_counts(void **st
     fail_all(f, BREAKER_INVALID, BREAKER_REFUSE);
 }
 
-static void test_breaker_an_isolated_failure_counts_until_others_fail(void **state) {
+TEST(test_breaker_an_isolated_failure_counts_until_others_fail) {
     struct fixture *f = *state;
     const struct breaker_attempt bad = start(f, 1);
     const struct breaker_attempt denied = start(f, 3);
@@ -157,7 +156,7 @@ static void test_breaker_an_isolated_failure_counts_until_others_fail(void **sta
 }
 
 // Regression: the last success before an outage made every failure of the only pending key count.
-static void test_breaker_an_outage_with_one_key_pending_counts_nothing(void **state) {
+TEST(test_breaker_an_outage_with_one_key_pending_counts_nothing) {
     struct fixture *f = *state;
     for (enum breaker_result result = BREAKER_REJECTED; result <= BREAKER_UNAVAILABLE; result++) {
         const struct breaker_attempt first = start(f, 1);
@@ -173,7 +172,7 @@ static void test_breaker_an_outage_with_one_key_pending_counts_nothing(void **st
     }
 }
 
-static void test_breaker_one_bad_message_counts_only_between_successes(void **state) {
+TEST(test_breaker_one_bad_message_counts_only_between_successes) {
     struct fixture *f = *state;
     for (int i = 0; i < 4; i++) {
         assert_int_equal(deliver(f, 1, BREAKER_FAILED), i < 2 ? BREAKER_RELEASE : BREAKER_RETRY);
@@ -182,7 +181,7 @@ static void test_breaker_one_bad_message_counts_only_between_successes(void **st
     }
 }
 
-static void test_breaker_several_bad_messages_count_only_between_successes(void **state) {
+TEST(test_breaker_several_bad_messages_count_only_between_successes) {
     struct fixture *f = *state;
     for (int round = 0; round < 4; round++) {
         fail_all(f, BREAKER_DENIED, round < 2 ? BREAKER_RELEASE : BREAKER_REFUSE);
@@ -196,7 +195,7 @@ static void test_breaker_several_bad_messages_count_only_between_successes(void 
 }
 
 // Regression: probes kept drawing the same bad messages, which stalled the topic for minutes.
-static void test_breaker_bad_messages_do_not_stall_others(void **state) {
+TEST(test_breaker_bad_messages_do_not_stall_others) {
     struct fixture *f = *state;
     fail_all(f, BREAKER_FAILED, BREAKER_RELEASE);
     fail_all(f, BREAKER_FAILED, BREAKER_RELEASE);
@@ -209,7 +208,7 @@ static void test_breaker_bad_messages_do_not_stall_others(void **state) {
     assert_int_equal(f->breaker.pause_s, 0);
 }
 
-static void test_breaker_messages_that_time_out_get_half_of_the_slots(void **state) {
+TEST(test_breaker_messages_that_time_out_get_half_of_the_slots) {
     struct fixture *f = *state;
     struct breaker_attempt attempt;
     for (uint64_t message = 1; message <= KEYS; message++) {
@@ -228,7 +227,7 @@ static void test_breaker_messages_that_time_out_get_half_of_the_slots(void **sta
 }
 
 // Regression: the sender probed after 1 s although every response asked for 10 minutes.
-static void test_breaker_retry_after_suspends_an_open_circuit(void **state) {
+TEST(test_breaker_retry_after_suspends_an_open_circuit) {
     struct fixture *f = *state;
     for (uint64_t message = 1; message <= 5; message++) {
         assert_int_equal(f->breaker.suspended_ns, 0);
@@ -244,7 +243,7 @@ static void test_breaker_retry_after_suspends_an_open_circuit(void **state) {
     assert_int_equal(offer(f, GOOD), BREAKER_SEND);
 }
 
-static void test_breaker_a_full_history_forgets_the_oldest_message(void **state) {
+TEST(test_breaker_a_full_history_forgets_the_oldest_message) {
     struct fixture *f = *state;
     for (uint64_t i = 1; i <= BREAKER_HISTORY_MAX + 1; i++) {
         assert_int_equal(deliver(f, GOOD + i, BREAKER_REJECTED), BREAKER_RELEASE);
@@ -256,24 +255,4 @@ static void test_breaker_a_full_history_forgets_the_oldest_message(void **state)
     assert_int_equal(deliver(f, GOOD + 1, BREAKER_REJECTED), BREAKER_RELEASE);
     succeed(f);
     assert_int_equal(deliver(f, GOOD + 1, BREAKER_REJECTED), BREAKER_RELEASE);
-}
-
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        CASE(test_breaker_an_outage_counts_against_no_message),
-        CASE(test_breaker_an_outage_that_starts_amid_successes_counts_nothing),
-        CASE(test_breaker_a_failure_that_outlasts_its_outage_does_not_count),
-        CASE(test_breaker_without_other_traffic_only_a_rejection_counts),
-        CASE(test_breaker_an_isolated_failure_counts_until_others_fail),
-        CASE(test_breaker_an_outage_with_one_key_pending_counts_nothing),
-        CASE(test_breaker_one_bad_message_counts_only_between_successes),
-        CASE(test_breaker_several_bad_messages_count_only_between_successes),
-        CASE(test_breaker_bad_messages_do_not_stall_others),
-        CASE(test_breaker_messages_that_time_out_get_half_of_the_slots),
-        CASE(test_breaker_retry_after_suspends_an_open_circuit),
-        CASE(test_breaker_a_full_history_forgets_the_oldest_message),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

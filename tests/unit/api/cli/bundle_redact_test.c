@@ -5,13 +5,10 @@
 #include "api/cli/diagnose/bundle/bundle.h"
 #include "api/proto/lightcone.pb-c.h"
 #include "dataplane/obs/metrics_list.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define STAMP "ts=2026-11-20T12:00:00.123456Z hlc=7 "
 #define HEAD  STAMP "level=warn event="
@@ -29,8 +26,7 @@ static void expect(const char *line, const char *expected) {
     buf_deinit(&out);
 }
 
-static void test_listed_fields_are_kept(void **state) {
-    (void)state;
+TEST(test_listed_fields_are_kept) {
     const char *const lines[] = {
         HEAD "rpc.slow method=Commit keyspace=shop@eu ms=12 status=OK waited=lock lock_ms=9",
         HEAD "node.skew.changed node=1 from=ok to=quarantined why=\"5 ms ahead\" skew_ms=-200",
@@ -42,8 +38,7 @@ static void test_listed_fields_are_kept(void **state) {
     }
 }
 
-static void test_other_fields_are_redacted(void **state) {
-    (void)state;
+TEST(test_other_fields_are_redacted) {
     expect(HEAD "rpc.slow key=4111 shard=x", HEAD "rpc.slow key=" REDACTED " shard=" REDACTED);
     expect(HEAD "future.event reason=word n_ms=1", HEAD "future.event reason=" REDACTED " n_ms=1");
     expect(HEAD "shard.unsafe_recovery by=42 reason=\"a\\\" shard=7 \\\\\" last=3",
@@ -53,8 +48,7 @@ static void test_other_fields_are_redacted(void **state) {
 }
 
 // Regression: ids that an application had chosen appeared as they were.
-static void test_transaction_ids_are_hashed(void **state) {
-    (void)state;
+TEST(test_transaction_ids_are_hashed) {
     const struct slice line =
         SLICE_LITERAL(HEAD "rpc.slow txn=6f7264657221 holder=6f7264657221 txn=6f7264657222");
     char hashes[3][17];
@@ -72,15 +66,13 @@ static void test_transaction_ids_are_hashed(void **state) {
     buf_deinit(&out);
 }
 
-static void test_a_fatal_error_keeps_its_location_and_cause(void **state) {
-    (void)state;
+TEST(test_a_fatal_error_keeps_its_location_and_cause) {
     expect(HEAD "node.fatal why=\"FATAL at a/b.c:12: key x: No space left on device\"",
            HEAD "node.fatal why=\"FATAL at a/b.c:12: " REDACTED ": No space left on device\"");
     expect(HEAD "node.fatal why=\"/home/ann: key x\"", HEAD "node.fatal why=\"" REDACTED "\"");
 }
 
-static void test_other_lines_are_dropped(void **state) {
-    (void)state;
+TEST(test_other_lines_are_dropped) {
     expect("", NULL);
     expect("password=x", NULL);
     expect(HEAD "audit.admin node=1", NULL);
@@ -89,8 +81,7 @@ static void test_other_lines_are_dropped(void **state) {
     expect(HEAD "node.skew.changed why=\"\x1b\"", NULL);
 }
 
-static void test_lines_that_ran_together_leak_nothing(void **state) {
-    (void)state;
+TEST(test_lines_that_ran_together_leak_nothing) {
     static const char first[] =
         HEAD "transport.disconnected peer=2 reason=\"end of file\" status=IO";
     static const char second[] = HEAD "shard.unsafe_recovery reason=secret by=\" secret\"";
@@ -112,8 +103,7 @@ static void test_lines_that_ran_together_leak_nothing(void **state) {
     buf_deinit(&out);
 }
 
-static void test_series_with_unknown_labels_are_dropped(void **state) {
-    (void)state;
+TEST(test_series_with_unknown_labels_are_dropped) {
     struct buf out;
     buf_init(&out, TEXT_BUF_MAX);
     assert_int_equal(
@@ -122,8 +112,7 @@ static void test_series_with_unknown_labels_are_dropped(void **state) {
     buf_deinit(&out);
 }
 
-static void test_every_label_of_a_node_is_known(void **state) {
-    (void)state;
+TEST(test_every_label_of_a_node_is_known) {
 #define LABELS(type, name, help, ...) __VA_ARGS__,
     const char *const labels[] = {METRICS_LIST(LABELS)};
     struct buf out;
@@ -137,8 +126,7 @@ static void test_every_label_of_a_node_is_known(void **state) {
     buf_deinit(&out);
 }
 
-static void test_unknown_settings_are_redacted(void **state) {
-    (void)state;
+TEST(test_unknown_settings_are_redacted) {
     const char *const cases[][3] = {
         {"tls.password", "1234", REDACTED}, {"join", "a:1,ann:pw@b:2", REDACTED},
         {"join", "a:1,b:2", "a:1,b:2"},     {"future_ms", "5", "5"},
@@ -151,8 +139,7 @@ static void test_unknown_settings_are_redacted(void **state) {
     }
 }
 
-static void test_an_unlisted_message_keeps_only_numbers(void **state) {
-    (void)state;
+TEST(test_an_unlisted_message_keeps_only_numbers) {
     Lightcone__V1__Pin pin = LIGHTCONE__V1__PIN__INIT;
     pin.id = UINT64_MAX;
     pin.owner = (char *)"ann";
@@ -160,20 +147,4 @@ static void test_an_unlisted_message_keeps_only_numbers(void **state) {
     assert_string_equal(json_string_value(json_object_get(json, "id")), "18446744073709551615");
     assert_string_equal(json_string_value(json_object_get(json, "owner")), REDACTED);
     json_decref(json);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_listed_fields_are_kept),
-        cmocka_unit_test(test_other_fields_are_redacted),
-        cmocka_unit_test(test_transaction_ids_are_hashed),
-        cmocka_unit_test(test_a_fatal_error_keeps_its_location_and_cause),
-        cmocka_unit_test(test_other_lines_are_dropped),
-        cmocka_unit_test(test_lines_that_ran_together_leak_nothing),
-        cmocka_unit_test(test_series_with_unknown_labels_are_dropped),
-        cmocka_unit_test(test_every_label_of_a_node_is_known),
-        cmocka_unit_test(test_unknown_settings_are_redacted),
-        cmocka_unit_test(test_an_unlisted_message_keeps_only_numbers),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

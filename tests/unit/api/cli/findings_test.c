@@ -2,16 +2,10 @@
 // How the findings of several nodes are merged.
 #include "api/cli/findings.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 // Regression: `cluster status` repeated the warning about cluster time.
-static void test_findings_name_cluster_time_once_with_the_latest_time(void **state) {
-    (void)state;
+TEST(test_findings_name_cluster_time_once_with_the_latest_time) {
     json_t *list = json_array();
     findings_add(list,
                  (struct finding){"cluster_time", "warning", "until 9:59:59", "node skew", 1});
@@ -24,8 +18,7 @@ static void test_findings_name_cluster_time_once_with_the_latest_time(void **sta
     json_decref(list);
 }
 
-static void test_findings_keep_each_fault_once_with_the_worst_first(void **state) {
-    (void)state;
+TEST(test_findings_keep_each_fault_once_with_the_worst_first) {
     json_t *list = json_array();
     findings_add(list, (struct finding){"disk", "warning", "node 1", "node list", 0});
     findings_add(list, (struct finding){"disk", "warning", "node 2", "node list", 0});
@@ -34,12 +27,4 @@ static void test_findings_keep_each_fault_once_with_the_worst_first(void **state
     assert_int_equal(json_array_size(list), 3);
     assert_string_equal(findings_verdict(list), "unavailable");
     json_decref(list);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_findings_name_cluster_time_once_with_the_latest_time),
-        cmocka_unit_test(test_findings_keep_each_fault_once_with_the_worst_first),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

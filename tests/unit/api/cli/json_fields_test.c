@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/session/json_fields.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "tests/lib/test.h"
 
-#include <cmocka.h>
+#include <stdint.h>
 
 // `expected` has single quotes for double ones.
 static void check(const void *message, const char *list, const char *expected) {
@@ -20,8 +17,7 @@ static void check(const void *message, const char *list, const char *expected) {
     json_decref(object);
 }
 
-static void test_json_fields_follow_the_list(void **state) {
-    (void)state;
+TEST(test_json_fields_follow_the_list) {
     Lightcone__V1__PeerLink link = LIGHTCONE__V1__PEER_LINK__INIT;
     Lightcone__V1__NodeShowResponse show = LIGHTCONE__V1__NODE_SHOW_RESPONSE__INIT;
     link.node = 2;
@@ -34,8 +30,7 @@ static void test_json_fields_follow_the_list(void **state) {
           "'uptime_ms':9007199254740992,'uptime_ms_string':'9007199254740992'}");
 }
 
-static void test_json_fields_treat_unset_fields_as_asked(void **state) {
-    (void)state;
+TEST(test_json_fields_treat_unset_fields_as_asked) {
     Lightcone__V1__NodeShowResponse show = LIGHTCONE__V1__NODE_SHOW_RESPONSE__INIT;
     check(&show, "version? peers?{node} traffic?{failed} hlc?:time uptime_ms(version)", "{}");
     check(&show, "version:null traffic{failed} peers{node} hlc:time",
@@ -45,8 +40,7 @@ static void test_json_fields_treat_unset_fields_as_asked(void **state) {
           "{'version':'','uptime_ms':'00000000000000ff'}");
 }
 
-static void test_json_fields_name_enum_values(void **state) {
-    (void)state;
+TEST(test_json_fields_name_enum_values) {
     Lightcone__V1__Node node = LIGHTCONE__V1__NODE__INIT;
     check(&node, "state", "{'state':'unknown'}");
     node.state = LIGHTCONE__V1__NODE_STATE__NODE_STATE_DRAINED;
@@ -55,20 +49,9 @@ static void test_json_fields_name_enum_values(void **state) {
     check(&node, "state", "{'state':'?'}");
 }
 
-static void test_json_fields_encode_bytes(void **state) {
-    (void)state;
+TEST(test_json_fields_encode_bytes) {
     Lightcone__V1__Shard shard = LIGHTCONE__V1__SHARD__INIT;
     shard.start = (ProtobufCBinaryData){1, (uint8_t[]){'a'}};
     shard.end = (ProtobufCBinaryData){1, (uint8_t[]){0xff}};
     check(&shard, "start end hex=end:hex", "{'start':'a','end_base64':'/w==','hex':'ff'}");
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_json_fields_follow_the_list),
-        cmocka_unit_test(test_json_fields_treat_unset_fields_as_asked),
-        cmocka_unit_test(test_json_fields_name_enum_values),
-        cmocka_unit_test(test_json_fields_encode_bytes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,19 +3,16 @@
 #include "api/cli/ledger/ledger.h"
 
 #include "api/cli/base/text.h"
+#include "tests/lib/test.h"
 
 #include <errno.h>
 #include <ftw.h>
 #include <limits.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #define OK(call) assert_string_equal((call) == STATUS_OK ? "ok" : err.message, "ok")
 #define FAILS(call, text)                                                  \
@@ -138,8 +135,9 @@ static int tear_down(void **state) {
     return nftw(path, remove_one, 8, FTW_DEPTH | FTW_PHYS);
 }
 
-static void test_tile_paths_have_groups_of_three_digits(void **state) {
-    (void)state;
+TEST_FIXTURE(set_up, tear_down);
+
+TEST(test_tile_paths_have_groups_of_three_digits) {
     char name[LEDGER_PATH_SIZE];
     assert_string_equal(ledger_tile_path((struct ledger_tile){1, 1234067, 8}, name),
                         "tile/1/x001/x234/067.p/8");
@@ -155,8 +153,7 @@ static enum status check_proof(void) {
     return st;
 }
 
-static void test_a_ledger_grows_across_tiles_and_files(void **state) {
-    (void)state;
+TEST(test_a_ledger_grows_across_tiles_and_files) {
     static const int counts[] = {4, 255, 257, 512, 515, 65536, 65539};
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
         struct ledger_checkpoint older = writer.head;
@@ -184,8 +181,7 @@ static void test_a_ledger_grows_across_tiles_and_files(void **state) {
     assert_int_equal(report.erased, 65539 - 9 + 1);
 }
 
-static void test_a_damaged_or_missing_file_is_named(void **state) {
-    (void)state;
+TEST(test_a_damaged_or_missing_file_is_named) {
     static const char *const names[] = {
         LEDGER_CHECKPOINT, FIRST_FILE,         "tile/0/001",           "tile/0/002.p/91",
         "tile/1/000.p/2",  "tile/entries/000", "tile/entries/002.p/91"};
@@ -209,8 +205,7 @@ static void test_a_damaged_or_missing_file_is_named(void **state) {
     FAILS(verify(), "more.jsonl");
 }
 
-static void test_unsynced_records_are_not_signed_and_are_removed(void **state) {
-    (void)state;
+TEST(test_unsynced_records_are_not_signed_and_are_removed) {
     add(LEDGER_PUT, "a", 300);
     syncfs_fails = true;
     FAILS(seal(), "No space");
@@ -226,8 +221,7 @@ static void test_unsynced_records_are_not_signed_and_are_removed(void **state) {
     assert_false(report.has_tail);
 }
 
-static void test_a_checkpoint_survives_the_loss_of_its_rename(void **state) {
-    (void)state;
+TEST(test_a_checkpoint_survives_the_loss_of_its_rename) {
     copy(LEDGER_CHECKPOINT, "old");
     add(LEDGER_PUT, "a", 300);
     OK(seal());
@@ -238,8 +232,7 @@ static void test_a_checkpoint_survives_the_loss_of_its_rename(void **state) {
     OK(ledger_tree_extends(writer.tree, &seen, &err));
 }
 
-static void test_an_interrupted_erasure_is_finished_and_the_key_can_be_reused(void **state) {
-    (void)state;
+TEST(test_an_interrupted_erasure_is_finished_and_the_key_can_be_reused) {
     for (int step = 1; step <= 5; step++) {
         add(LEDGER_PUT, "a", 2);
         add(LEDGER_PUT, "ab", 1);
@@ -257,8 +250,7 @@ static void test_an_interrupted_erasure_is_finished_and_the_key_can_be_reused(vo
     FAILS(erase("a", "another request"), "no record");
 }
 
-static void test_records_that_come_back_from_a_copy_can_be_erased_again(void **state) {
-    (void)state;
+TEST(test_records_that_come_back_from_a_copy_can_be_erased_again) {
     add(LEDGER_DELETE, "a", 1);
     const struct ledger_entry entry = {LEDGER_PUT, now};
     json_t *filler =
@@ -278,8 +270,7 @@ static void test_records_that_come_back_from_a_copy_can_be_erased_again(void **s
     assert_int_equal(report.erased, 1);
 }
 
-static void test_only_a_key_that_is_gone_can_be_erased(void **state) {
-    (void)state;
+TEST(test_only_a_key_that_is_gone_can_be_erased) {
     add(LEDGER_DELETE, "a", 1);
     add(LEDGER_PUT, "a", 1);
     add(LEDGER_DELETE, "b", 1);
@@ -292,8 +283,7 @@ static void test_only_a_key_that_is_gone_can_be_erased(void **state) {
     assert_int_equal(report.erased, 3);
 }
 
-static void test_a_null_needs_an_erasure_which_may_come_during_the_check(void **state) {
-    (void)state;
+TEST(test_a_null_needs_an_erasure_which_may_come_during_the_check) {
     add(LEDGER_DELETE, "a", 1);
     OK(seal());
     copy(LEDGER_CHECKPOINT, "old");
@@ -306,46 +296,23 @@ static void test_a_null_needs_an_erasure_which_may_come_during_the_check(void **
     FAILS(restart(), "would fork");
 }
 
-static void test_a_signed_change_below_a_seal_is_refused(void **state) {
-    (void)state;
+TEST(test_a_signed_change_below_a_seal_is_refused) {
     now--;
     add(LEDGER_PUT, "a", 2);
     OK(seal());
     FAILS(verify(), "line 3 is out of order");
 }
 
-static void test_nothing_is_sealed_into_a_file_that_was_removed(void **state) {
-    (void)state;
+TEST(test_nothing_is_sealed_into_a_file_that_was_removed) {
     add(LEDGER_PUT, "a", 1);
     assert_int_equal(unlinkat(dir, FIRST_FILE, 0), 0);
     FAILS(seal(), FIRST_FILE);
 }
 
-static void test_a_seal_cannot_be_erased(void **state) {
-    (void)state;
+TEST(test_a_seal_cannot_be_erased) {
     json_t *members = json_pack("{s:[i],s:s}", "indexes", 1, "reason", "request");
     OK(ledger_writer_add(&writer, (struct ledger_entry){LEDGER_ERASE, now}, members, &err));
     OK(ledger_writer_commit(&writer, &err));
     FAILS(restart(), "line 3 lists an invalid index");
     FAILS(verify(), "line 3 lists an invalid index");
-}
-
-#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        CASE(test_tile_paths_have_groups_of_three_digits),
-        CASE(test_a_ledger_grows_across_tiles_and_files),
-        CASE(test_a_damaged_or_missing_file_is_named),
-        CASE(test_unsynced_records_are_not_signed_and_are_removed),
-        CASE(test_a_checkpoint_survives_the_loss_of_its_rename),
-        CASE(test_an_interrupted_erasure_is_finished_and_the_key_can_be_reused),
-        CASE(test_records_that_come_back_from_a_copy_can_be_erased_again),
-        CASE(test_only_a_key_that_is_gone_can_be_erased),
-        CASE(test_a_null_needs_an_erasure_which_may_come_during_the_check),
-        CASE(test_a_signed_change_below_a_seal_is_refused),
-        CASE(test_nothing_is_sealed_into_a_file_that_was_removed),
-        CASE(test_a_seal_cannot_be_erased),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

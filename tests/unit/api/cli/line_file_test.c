@@ -3,11 +3,11 @@
 // can act while one is frozen before any of them.
 #include "api/cli/sink/line_file.h"
 
+#include "tests/lib/test.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,8 +15,6 @@
 #include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #define A    "{\"kind\":\"a\"}\n"
 #define B    "{\"kind\":\"b\"}\n"
@@ -86,6 +84,8 @@ static int teardown(void **state) {
     return unlink(path);
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static int append(const char *lines) {
     return line_file_append(path, slice_from_string(lines));
 }
@@ -132,7 +132,7 @@ static void succeed_and_die(void) {
 }
 
 // Regression: a sender that froze with the file's lock stalled its successor.
-static void test_a_frozen_sender_neither_delays_nor_damages_another(void **state) {
+TEST(test_a_frozen_sender_neither_delays_nor_damages_another) {
     void (*const others[])(void) = {succeed, die_and_succeed, succeed_and_die};
     char long_line[LONG_LINE_SIZE] = TORN;
     memset(long_line + strlen(TORN), 'x', sizeof(long_line) - strlen(TORN) - 1);
@@ -161,16 +161,14 @@ static void finish_line(void) {
     put("a", "\"c\"}\n");
 }
 
-static void test_a_write_in_progress_is_not_taken_for_a_torn_line(void **state) {
-    (void)state;
+TEST(test_a_write_in_progress_is_not_taken_for_a_torn_line) {
     put("w", "{\"kind\":");
     faults.meanwhile = finish_line;
     assert_int_equal(append(A B), 0);
     assert_string_equal(content(0), C A B);
 }
 
-static void test_a_reader_that_has_consumed_a_torn_line_misses_no_other(void **state) {
-    (void)state;
+TEST(test_a_reader_that_has_consumed_a_torn_line_misses_no_other) {
     put("w", C TORN);
     assert_int_equal(append(A B), 0);
     assert_string_equal(strchr(content((long)strlen(C TORN)), '\n') + 1, A B);
@@ -181,8 +179,7 @@ static void add_note(void) {
     put("a", "a note");
 }
 
-static void test_a_line_of_another_program_is_ended(void **state) {
-    (void)state;
+TEST(test_a_line_of_another_program_is_ended) {
     put("w", "{\"kind\":\"c\"}");
     assert_int_equal(append(A), 0);
     faults.meanwhile = add_note;
@@ -190,7 +187,7 @@ static void test_a_line_of_another_program_is_ended(void **state) {
     assert_string_equal(content(0), C A "a note\n" B);
 }
 
-static void test_a_full_disk_fails_the_append_and_leaves_no_damage(void **state) {
+TEST(test_a_full_disk_fails_the_append_and_leaves_no_damage) {
     for (size_t size = 0; size < strlen(A B); size++) {
         (void)setup(state);
         faults.free_size = size;
@@ -209,8 +206,7 @@ static void expect_no_exclusive_lock(void) {
 }
 
 // A sender of 0.5 truncates an incomplete line while it holds the exclusive lock.
-static void test_an_append_and_an_exclusive_lock_exclude_each_other(void **state) {
-    (void)state;
+TEST(test_an_append_and_an_exclusive_lock_exclude_each_other) {
     const int fd = open(path, O_RDONLY);
     assert_int_equal(flock(fd, LOCK_EX), 0);
     assert_int_equal(append(A), EWOULDBLOCK);
@@ -225,26 +221,13 @@ static void expect_to_wait(void) {
     assert_int_equal(append(C), EWOULDBLOCK);
 }
 
-static void test_senders_take_turns_on_a_network_file_system(void **state) {
-    (void)state;
+TEST(test_senders_take_turns_on_a_network_file_system) {
     faults.file_system = NFS;
     faults.meanwhile = expect_to_wait;
     assert_int_equal(append(A), 0);
     assert_true(faults.meanwhile == NULL);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void) {
+void test_program_setup(void) {
     faults.free_size = SIZE_MAX;
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_frozen_sender_neither_delays_nor_damages_another),
-        TEST(test_a_write_in_progress_is_not_taken_for_a_torn_line),
-        TEST(test_a_reader_that_has_consumed_a_torn_line_misses_no_other),
-        TEST(test_a_line_of_another_program_is_ended),
-        TEST(test_a_full_disk_fails_the_append_and_leaves_no_damage),
-        TEST(test_an_append_and_an_exclusive_lock_exclude_each_other),
-        TEST(test_senders_take_turns_on_a_network_file_system),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,12 +2,10 @@
 // Points in time as clocks, logs and people write them.
 #include "api/cli/base/moment.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/lib/test.h"
+
 #include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define NOON_US UINT64_C(1795176000000000)  // 2026-11-20T12:00:00Z
 
@@ -20,8 +18,7 @@ static uint64_t parse(const char *text) {
     return timestamp;
 }
 
-static void test_moment_has_many_spellings(void **state) {
-    (void)state;
+TEST(test_moment_has_many_spellings) {
     static const char *const noon[] = {"2026-11-20T12:00:00Z",
                                        "2026-11-20t12:00:00z",
                                        "2026-11-20T13:00:00+01:00",
@@ -49,8 +46,7 @@ static void test_moment_has_many_spellings(void **state) {
     assert_int_equal(parse("1795176000250"), (NOON_US + 250000) * 4096);
 }
 
-static void test_moment_is_not_guessed(void **state) {
-    (void)state;
+TEST(test_moment_is_not_guessed) {
     static const char *const rows[][2] = {{"2026-11-20", "zone"},
                                           {"2026-11-20 12:00:00", "zone"},
                                           {"2026-11-20 12:00:00 CET", "zone"},
@@ -72,12 +68,4 @@ static void test_moment_is_not_guessed(void **state) {
                          STATUS_INVALID_ARGUMENT);
         assert_non_null(strstr(err.message, rows[i][1]));
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_moment_has_many_spellings),
-        cmocka_unit_test(test_moment_is_not_guessed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

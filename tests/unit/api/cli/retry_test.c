@@ -2,15 +2,11 @@
 #include "api/cli/base/retry.h"
 
 #include "api/cli/base/runner.h"
+#include "tests/lib/test.h"
 
 #include <fcntl.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdlib.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 static void fail_with(struct retry *retry, const char *cause) {
     struct err err = {0};
@@ -19,8 +15,7 @@ static void fail_with(struct retry *retry, const char *cause) {
 }
 
 // The runner hears the oldest problem until all are solved. A repeated cause is printed once.
-static void test_retry_reports_each_cause_once(void **state) {
-    (void)state;
+TEST(test_retry_reports_each_cause_once) {
     char log[256] = "";
     char reports[256] = "";
     char number[16];
@@ -43,9 +38,4 @@ static void test_retry_reports_each_cause_once(void **state) {
     assert_string_equal(log, "retrying: a\nretrying: b\n");
     assert_true(read(fds[0], reports, sizeof(reports) - 1) > 0);
     assert_string_equal(reports, "problem a\nproblem a\nproblem b\nproblem \n");
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_retry_reports_each_cause_once)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,18 +2,13 @@
 // Signatures, and the address and region that the settings lead to. Nothing here uses the network.
 #include "api/cli/backup/store/s3_internal.h"
 #include "api/cli/base/text.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 
-#include <cmocka.h>
-
 // Goal: the listing in AWS's examples for Signature Version 4 gets the published signature.
-static void test_s3_sign_matches_the_published_example(void **state) {
-    (void)state;
+TEST(test_s3_sign_matches_the_published_example) {
     char empty[S3_SHA256_TEXT_SIZE];
     struct buf out;
     s3_sha256(SLICE_EMPTY, empty);
@@ -42,8 +37,7 @@ static enum status configure(const char *endpoint, const char *addressing, struc
 }
 
 // Goal: only services that refuse path-style requests get another address than in release 0.3.
-static void test_s3_config_chooses_the_addressing(void **state) {
-    (void)state;
+TEST(test_s3_config_chooses_the_addressing) {
     static const struct {
         const char *endpoint, *addressing, *host, *path;  // no host: invalid
     } cases[] = {
@@ -70,8 +64,7 @@ static void test_s3_config_chooses_the_addressing(void **state) {
 }
 
 // Regression: AWS_DEFAULT_REGION was ignored.
-static void test_s3_config_prefers_aws_region_to_the_default_region(void **state) {
-    (void)state;
+TEST(test_s3_config_prefers_aws_region_to_the_default_region) {
     static const char *const cases[][3] = {
         {"", "", "us-east-1"}, {"", "second", "second"}, {"first", "second", "first"}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -82,13 +75,4 @@ static void test_s3_config_prefers_aws_region_to_the_default_region(void **state
         assert_string_equal(s3_config_region(&config), cases[i][2]);
         s3_config_deinit(&config);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_s3_sign_matches_the_published_example),
-        cmocka_unit_test(test_s3_config_chooses_the_addressing),
-        cmocka_unit_test(test_s3_config_prefers_aws_region_to_the_default_region),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

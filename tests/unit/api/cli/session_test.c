@@ -2,17 +2,13 @@
 // Addresses as they are typed.
 #include "api/cli/session/session.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/lib/test.h"
+
 #include <stddef.h>
-#include <stdint.h>
 #include <string.h>
 
-#include <cmocka.h>
-
 // Goal: one or several addresses, IPv6 in brackets.
-static void test_session_split_reads_addresses(void **state) {
-    (void)state;
+TEST(test_session_split_reads_addresses) {
     struct session_addresses addresses;
     assert_int_equal(session_split("a.example:1,[::1]:65535,127.0.0.1:7401", &addresses, NULL),
                      STATUS_OK);
@@ -23,8 +19,7 @@ static void test_session_split_reads_addresses(void **state) {
 }
 
 // Goal: what cannot be dialled is refused with the part that is wrong.
-static void test_session_split_refuses_what_is_no_address(void **state) {
-    (void)state;
+TEST(test_session_split_refuses_what_is_no_address) {
     static const char *const wrong[] = {"",           "host",     ":1",   "host:", "host:0",
                                         "host:65536", "h:1,",     ",h:1", "h:1k",  "h:-1",
                                         "h:+1",       "h:1,,h:2", "h:1 ", "h: 1"};
@@ -37,8 +32,7 @@ static void test_session_split_refuses_what_is_no_address(void **state) {
 }
 
 // Goal: more addresses than the library takes are refused, not cut off.
-static void test_session_split_bounds_the_list(void **state) {
-    (void)state;
+TEST(test_session_split_bounds_the_list) {
     struct session_addresses addresses;
     struct err err = {0};
     char text[2048] = "h:1";
@@ -53,13 +47,4 @@ static void test_session_split_bounds_the_list(void **state) {
     memset(text, 'h', sizeof(text));
     text[sizeof(text) - 1] = '\0';
     assert_int_equal(session_split(text, &addresses, &err), STATUS_INVALID_ARGUMENT);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_session_split_reads_addresses),
-        cmocka_unit_test(test_session_split_refuses_what_is_no_address),
-        cmocka_unit_test(test_session_split_bounds_the_list),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Ends on the wire, judged by the generated code, and in the structs of programs built before them.
 #include "api/client/client_internal.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define END UINT64_C(0x8123456789abcdef)
 
@@ -33,8 +30,7 @@ static void expect_sent(struct lc_mutation mutation, Lightcone__V1__PutExpiring_
 }
 
 // Goal: a zero is sent too: as an end it means never, and as a ttl the node refuses it.
-static void test_client_puts_name_their_end(void **state) {
-    (void)state;
+TEST(test_client_puts_name_their_end) {
     static const uint64_t amounts[] = {0, 1, END};
     const struct slice key = SLICE_LITERAL("key");
     const struct slice value = SLICE_LITERAL("value");
@@ -57,8 +53,7 @@ struct released_row {
 
 // Goal: the rows of a reply have their ends, and a program with the released struct reads them as
 // before.
-static void test_client_rows_keep_their_layout(void **state) {
-    (void)state;
+TEST(test_client_rows_keep_their_layout) {
     uint8_t bytes[2][64];
     Lightcone__V1__ReadRow read = LIGHTCONE__V1__READ_ROW__INIT;
     read.version = 5;
@@ -85,12 +80,4 @@ static void test_client_rows_keep_their_layout(void **state) {
     assert_true(old[1].found && old[1].version == 6 && old[1].type == LC_SET);
     assert_true(slice_equal(old[1].key, SLICE_LITERAL("k")));
     lc_reply_free(&reply);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_client_puts_name_their_end),
-        cmocka_unit_test(test_client_rows_keep_their_layout),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,11 +2,7 @@
 // The client's failure detector, in virtual ticks.
 #include "api/client/liveness.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 enum { NEVER = 1000, GOAL_TICKS = 1500 / LC_TICK_MS };
 
@@ -39,8 +35,7 @@ static uint32_t count_idle_probes(struct lc_liveness *node) {
 }
 
 // Regression: calls waited for a frozen node until the deadline, and then chose it again.
-static void test_liveness_a_silent_node_is_left_until_it_answers(void **state) {
-    (void)state;
+TEST(test_liveness_a_silent_node_is_left_until_it_answers) {
     struct lc_liveness node = {0};
     assert_in_range(run(&node, NEVER, true), 2, GOAL_TICKS);
     lc__liveness_probe_failed(&node);
@@ -51,22 +46,19 @@ static void test_liveness_a_silent_node_is_left_until_it_answers(void **state) {
     assert_int_equal(count_idle_probes(&node), 0);
 }
 
-static void test_liveness_a_node_that_answers_probes_is_kept(void **state) {
-    (void)state;
+TEST(test_liveness_a_node_that_answers_probes_is_kept) {
     struct lc_liveness node = {0};
     assert_int_equal(run(&node, 1, true), NEVER);
 }
 
-static void test_liveness_a_stall_of_all_nodes_blames_none(void **state) {
-    (void)state;
+TEST(test_liveness_a_stall_of_all_nodes_blames_none) {
     struct lc_liveness node = {0};
     assert_int_equal(run(&node, NEVER, false), NEVER);
     // The node need not be the first to answer after the stall.
     assert_in_range(run(&node, NEVER, true), 4, GOAL_TICKS);
 }
 
-static void test_liveness_the_timeout_follows_the_round_trip(void **state) {
-    (void)state;
+TEST(test_liveness_the_timeout_follows_the_round_trip) {
     struct lc_liveness node = {0};
     assert_int_equal(run(&node, 3, true), NEVER);
     lc__liveness_answered(&node);
@@ -75,32 +67,18 @@ static void test_liveness_the_timeout_follows_the_round_trip(void **state) {
     assert_in_range(run(&node, NEVER, true), 2, GOAL_TICKS);
 }
 
-static void test_liveness_one_long_freeze_does_not_hide_the_next(void **state) {
-    (void)state;
+TEST(test_liveness_one_long_freeze_does_not_hide_the_next) {
     struct lc_liveness node = {0};
     lc__liveness_measured(&node, 20000);
     assert_in_range(run(&node, NEVER, true), 2, GOAL_TICKS);
 }
 
 // Regression: each freeze made a client slower to detect the next one.
-static void test_liveness_repeated_freezes_do_not_raise_the_timeout(void **state) {
-    (void)state;
+TEST(test_liveness_repeated_freezes_do_not_raise_the_timeout) {
     struct lc_liveness node = {0};
     for (uint32_t i = 0; i < 5; i++) {
         assert_in_range(run(&node, NEVER, true), 2, GOAL_TICKS);
         lc__liveness_answered(&node);
         if (!lc__liveness_measured(&node, 20000)) { assert_true(lc__liveness_measured(&node, 1)); }
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_liveness_a_silent_node_is_left_until_it_answers),
-        cmocka_unit_test(test_liveness_a_node_that_answers_probes_is_kept),
-        cmocka_unit_test(test_liveness_a_stall_of_all_nodes_blames_none),
-        cmocka_unit_test(test_liveness_the_timeout_follows_the_round_trip),
-        cmocka_unit_test(test_liveness_one_long_freeze_does_not_hide_the_next),
-        cmocka_unit_test(test_liveness_repeated_freezes_do_not_raise_the_timeout),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

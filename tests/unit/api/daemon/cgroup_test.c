@@ -1,16 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each test builds /proc/self and the cgroup mounts in a temporary working directory.
 #include "api/daemon/os.h"
+#include "tests/lib/test.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 static int setup(void **state) {
     struct scratch_dir *dir = test_malloc(sizeof(*dir));
@@ -25,6 +22,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static void put(const char *path, const char *text) {
     for (const char *slash = path; (slash = strchr(slash + 1, '/')) != NULL;) {
         char parent[128];
@@ -37,8 +36,7 @@ static void put(const char *path, const char *text) {
     assert_int_equal(fclose(file), 0);
 }
 
-static void test_cgroup_v2_takes_the_lowest_ancestor(void **state) {
-    (void)state;
+TEST(test_cgroup_v2_takes_the_lowest_ancestor) {
     put("self/cgroup", "0::/a/b:c");
     put("self/mountinfo",
         "1 0 8:1 / . rw - ext4 disk rw\n2 1 0:2 / fs/v2 rw shared:9 - cgroup2 none rw");
@@ -59,8 +57,7 @@ static void test_cgroup_v2_takes_the_lowest_ancestor(void **state) {
     assert_int_equal(cgroup_memory_limit("self"), UINT64_MAX);
 }
 
-static void test_cgroup_v1_in_a_container(void **state) {
-    (void)state;
+TEST(test_cgroup_v1_in_a_container) {
     put("self/cgroup", "5:cpu:/pod\\x2d1/other\n4:blkio,memory:/pod\\x2d1/app\n0::/");
     put("self/mountinfo", "2 1 0:2 / v2 rw - cgroup2 none rw\n"
                           "3 1 0:3 /pod wrong rw - cgroup none rw,blkio,memory\n"
@@ -76,8 +73,7 @@ static void test_cgroup_v1_in_a_container(void **state) {
     assert_int_equal(cgroup_memory_limit("self"), 500);
 }
 
-static void test_cgroup_missing_or_malformed_files_impose_no_limit(void **state) {
-    (void)state;
+TEST(test_cgroup_missing_or_malformed_files_impose_no_limit) {
     assert_int_equal(cgroup_memory_limit("self"), UINT64_MAX);
     put("self/cgroup", "\ntext\n1:memory\n0::/");
     assert_int_equal(cgroup_memory_limit("self"), UINT64_MAX);
@@ -89,8 +85,7 @@ static void test_cgroup_missing_or_malformed_files_impose_no_limit(void **state)
     }
 }
 
-static void test_cgroup_cpu_quota_is_rounded_up(void **state) {
-    (void)state;
+TEST(test_cgroup_cpu_quota_is_rounded_up) {
     put("self/cgroup", "3:cpuset:/other\n2:cpu,cpuacct:/\n0::/a");
     put("self/mountinfo", "2 1 0:2 / v2 rw - cgroup2 none rw\n"
                           "3 1 0:3 / v1 rw - cgroup none rw,cpu,cpuacct");
@@ -104,15 +99,4 @@ static void test_cgroup_cpu_quota_is_rounded_up(void **state) {
     assert_int_equal(cgroup_cpu_limit("self"), 8);
     put("v1/cpu.cfs_quota_us", "200000");
     assert_int_equal(cgroup_cpu_limit("self"), 4);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_cgroup_v2_takes_the_lowest_ancestor, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_cgroup_v1_in_a_container, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_cgroup_cpu_quota_is_rounded_up, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_cgroup_missing_or_malformed_files_impose_no_limit,
-                                        setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,19 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // The forms of $NOTIFY_SOCKET. tests/release/package runs the node under a real systemd.
 #include "api/daemon/os.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 // Listens as a manager under `name`, and expects one state there.
 static void check_arrives(const char *name) {
@@ -32,8 +28,7 @@ static void check_arrives(const char *name) {
     assert_false(notify_manager("STOPPING=1"));
 }
 
-static void test_notify_reaches_a_socket_with_a_path(void **state) {
-    (void)state;
+TEST(test_notify_reaches_a_socket_with_a_path) {
     char folder[] = "/tmp/notify-XXXXXX";
     char name[64];
     assert_non_null(mkdtemp(folder));
@@ -43,15 +38,13 @@ static void test_notify_reaches_a_socket_with_a_path(void **state) {
     assert_int_equal(rmdir(folder), 0);
 }
 
-static void test_notify_reaches_an_abstract_socket(void **state) {
-    (void)state;
+TEST(test_notify_reaches_an_abstract_socket) {
     char name[64];
     (void)snprintf(name, sizeof(name), "@lightcone-notify-test-%ld", (long)getpid());
     check_arrives(name);
 }
 
-static void test_notify_without_a_usable_name_sends_nothing(void **state) {
-    (void)state;
+TEST(test_notify_without_a_usable_name_sends_nothing) {
     char too_long[4096] = "";
     memset(too_long, '/', sizeof(too_long) - 1);
     const char *names[] = {"", "relative", too_long};
@@ -61,13 +54,4 @@ static void test_notify_without_a_usable_name_sends_nothing(void **state) {
     }
     assert_int_equal(unsetenv("NOTIFY_SOCKET"), 0);
     assert_false(notify_manager("READY=1"));
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_notify_reaches_a_socket_with_a_path),
-        cmocka_unit_test(test_notify_reaches_an_abstract_socket),
-        cmocka_unit_test(test_notify_without_a_usable_name_sends_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

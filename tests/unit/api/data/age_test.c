@@ -3,26 +3,21 @@
 #include "api/client/lightcone.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/metrics.h"
+#include "tests/lib/test.h"
 #include "tests/unit/api/data/fake_node.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { STREAMS = 3 };
 static const uint64_t PATIENCE_NS = UINT64_C(50000000000);
 
 // Goal: the client opens one Batch after the other, and each addition is acknowledged and applied
 // once.
-static void test_an_old_batch_is_replaced_without_a_failed_call(void **state) {
+TEST(test_an_old_batch_is_replaced_without_a_failed_call) {
     struct fake_node *node = fake_node_create_aging(1);
     const char *address = fake_node_address(node);
     const struct lc_config config = {.addresses = &address, .address_count = 1, .mode = LC_BATCH};
     struct lc_client *client = NULL;
-    (void)state;
     assert_int_equal(lc_connect(&config, &client, NULL), STATUS_OK);
     struct rpc_meter batch;
     rpc_meter_init(&batch, "/lightcone.v1.Data/Batch");
@@ -39,11 +34,4 @@ static void test_an_old_batch_is_replaced_without_a_failed_call(void **state) {
     assert_int_equal(fake_node_applied(node), added);
     lc_close(client);
     fake_node_destroy(node);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_an_old_batch_is_replaced_without_a_failed_call),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,12 +2,11 @@
 // Lines are numbered, so that a reader can account for each one. Holding the lock of the `events`
 // directory stands in for a hung disk, and a file size limit for a full one.
 #include "api/diagnostics/diagnostics.h"
+#include "tests/lib/test.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 
 #include <fcntl.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,8 +14,6 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #define LINE_SIZE UINT64_C(100)
 #define MIB       (UINT64_C(1) << 20)
@@ -35,6 +32,8 @@ static int teardown(void **state) {
     test_free(*state);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static struct slice format(unsigned number, char out[LINE_SIZE + 1]) {
     assert_int_equal(snprintf(out, LINE_SIZE + 1,
@@ -117,8 +116,7 @@ static bool read_log(struct reader *self, struct retained_log *log, uint64_t tim
     return consume(self, &page);
 }
 
-static void test_the_oldest_files_make_room(void **state) {
-    (void)state;
+TEST(test_the_oldest_files_make_room) {
     struct log_files files = {AT_FDCWD, 80 * LINE_SIZE};
     append(&files, 0, 200);
     expect_files(&files, 120, 200);
@@ -132,8 +130,7 @@ static void test_the_oldest_files_make_room(void **state) {
     expect_files(&files, 202, 205);
 }
 
-static void test_a_cursor_survives_rotation_or_reports_the_gap(void **state) {
-    (void)state;
+TEST(test_a_cursor_survives_rotation_or_reports_the_gap) {
     const struct log_files files = {AT_FDCWD, 80 * LINE_SIZE};
     struct reader reader = {0};
     append(&files, 0, 80);
@@ -151,8 +148,7 @@ static void test_a_cursor_survives_rotation_or_reports_the_gap(void **state) {
     assert_true(reader.skipped);
 }
 
-static void test_a_torn_line_is_dropped(void **state) {
-    (void)state;
+TEST(test_a_torn_line_is_dropped) {
     const struct log_files files = {AT_FDCWD, MIB};
     // The last size leaves zeros, as a power failure can.
     const size_t sizes[] = {1, LINE_SIZE - 1, LINE_SIZE + 1, 3 * LINE_SIZE - 1, 20000};
@@ -167,8 +163,7 @@ static void test_a_torn_line_is_dropped(void **state) {
     }
 }
 
-static void test_a_partial_write_resumes_at_the_torn_line(void **state) {
-    (void)state;
+TEST(test_a_partial_write_resumes_at_the_torn_line) {
     const struct log_files files = {AT_FDCWD, MIB};
     char lines[2 * LINE_SIZE + 1];
     struct rlimit before;
@@ -186,8 +181,7 @@ static void test_a_partial_write_resumes_at_the_torn_line(void **state) {
     expect_files(&files, 0, 3);
 }
 
-static void test_pages_have_every_line_once_during_writes(void **state) {
-    (void)state;
+TEST(test_pages_have_every_line_once_during_writes) {
     struct retained_log *log = retained_log_create(10 * MIB);
     append(&(struct log_files){AT_FDCWD, 10 * MIB}, 0, 13000);  // more than a page
     unsigned count = 13000;
@@ -206,8 +200,7 @@ static void test_pages_have_every_line_once_during_writes(void **state) {
     expect_files(&(struct log_files){AT_FDCWD, 0}, 0, count);
 }
 
-static void test_a_hung_disk_blocks_nothing_and_losses_are_counted(void **state) {
-    (void)state;
+TEST(test_a_hung_disk_blocks_nothing_and_losses_are_counted) {
     assert_int_equal(mkdir(LOG_FILES_DIR, 0700), 0);
     const int lock = open(LOG_FILES_DIR, O_RDONLY | O_CLOEXEC);
     assert_int_equal(flock(lock, LOCK_EX), 0);
@@ -226,18 +219,4 @@ static void test_a_hung_disk_blocks_nothing_and_losses_are_counted(void **state)
     assert_int_equal(after.next, 30000);
     assert_int_equal(after.lost, during.lost);
     retained_log_destroy(log);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_the_oldest_files_make_room),
-        TEST(test_a_cursor_survives_rotation_or_reports_the_gap),
-        TEST(test_a_torn_line_is_dropped),
-        TEST(test_a_partial_write_resumes_at_the_torn_line),
-        TEST(test_pages_have_every_line_once_during_writes),
-        TEST(test_a_hung_disk_blocks_nothing_and_losses_are_counted),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

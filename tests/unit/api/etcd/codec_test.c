@@ -2,15 +2,12 @@
 // The edges of the JSON conversion, and the bounds of both decoders.
 #include "api/etcd/core/etcd.pb-c.h"
 #include "api/etcd/etcd_codec.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { TEXT_SIZE = 8192 };
 
@@ -58,8 +55,7 @@ static void expect(const char *field, const char *given, const char *expected) {
     }
 }
 
-static void test_integers_are_exact(void **state) {
-    (void)state;
+TEST(test_integers_are_exact) {
     expect("watch_id", "9223372036854775807", "'9223372036854775807'");
     expect("watch_id", "'-9223372036854775808'", "'-9223372036854775808'");
     expect("watch_id", "1e3", "'1000'");
@@ -70,8 +66,7 @@ static void test_integers_are_exact(void **state) {
     }
 }
 
-static void test_a_rounded_start_revision_skips_no_event(void **state) {
-    (void)state;
+TEST(test_a_rounded_start_revision_skips_no_event) {
     expect("start_revision", "2.5022176012346e+14", "'250221760123455'");
     expect("start_revision", "2.5e+15", "'2499999999999950'");
     expect("start_revision", "250221760123460", "'250221760123460'");
@@ -79,8 +74,7 @@ static void test_a_rounded_start_revision_skips_no_event(void **state) {
     expect("watch_id", "2.5022176012346e+14", NULL);
 }
 
-static void test_base64_and_enums(void **state) {
-    (void)state;
+TEST(test_base64_and_enums) {
     expect("key", "'-_8'", "'+/8='");
     expect("key", "'YWJj\\nZA==\\n'", "'YWJjZA=='");
     expect("key", "'Y'", NULL);
@@ -91,14 +85,12 @@ static void test_base64_and_enums(void **state) {
     expect("filters", "[4294967296]", NULL);
 }
 
-static void test_strings_are_escaped(void **state) {
-    (void)state;
+TEST(test_strings_are_escaped) {
     const char *json = "{'name':'\\'\\\\\\u000a'}";
     assert_string_equal(round_trip(&etcdpb__authenticate_request__descriptor, json), json);
 }
 
-static void test_transactions_nest_as_deeply_as_in_etcd(void **state) {
-    (void)state;
+TEST(test_transactions_nest_as_deeply_as_in_etcd) {
     for (int depth = 128; depth <= 129; depth++) {
         char json[TEXT_SIZE];
         size_t size = 0;
@@ -113,23 +105,10 @@ static void test_transactions_nest_as_deeply_as_in_etcd(void **state) {
 }
 
 // Each byte of a packed field takes four when it is unpacked.
-static void test_packed_elements_count_as_fields(void **state) {
-    (void)state;
+TEST(test_packed_elements_count_as_fields) {
     static const uint8_t filters[4 + (1 << 16)] = {5 << 3 | PROTO_BYTES, 0x80, 0x80, 0x04};
     uint64_t size = 0;
     assert_string_equal(etcd_decode_check(&etcdpb__watch_create_request__descriptor,
                                           slice_make(filters, sizeof(filters)), &size),
                         ETCD_TOO_MANY_FIELDS);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_integers_are_exact),
-        cmocka_unit_test(test_a_rounded_start_revision_skips_no_event),
-        cmocka_unit_test(test_base64_and_enums),
-        cmocka_unit_test(test_strings_are_escaped),
-        cmocka_unit_test(test_transactions_nest_as_deeply_as_in_etcd),
-        cmocka_unit_test(test_packed_elements_count_as_fields),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

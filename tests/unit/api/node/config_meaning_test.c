@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // A configuration means what its author would expect, or the node reports the difference.
 #include "api/node/config.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define BASE "data_dir: /d\n"
 
@@ -45,8 +42,7 @@ static void compare(const char *before, const char *after) {
 }
 
 // Regression: null became a region, zone or file of that name.
-static void test_config_null_means_unset(void **state) {
-    (void)state;
+TEST(test_config_null_means_unset) {
     compare(BASE, BASE "region: ~\nzone: null\naudit: {file: NULL}\ntls: {dir: Null}\n");
     compare(BASE, BASE "tls:\njoin:\nzone:\nlisten: {rpc: ~}\nlimits: {cache_mb: }\nlog: ~\n");
     assert_string_equal(parsed(BASE "zone: 'null'").zone, "null");
@@ -54,8 +50,7 @@ static void test_config_null_means_unset(void **state) {
 }
 
 // Regression: all of these were refused.
-static void test_config_common_spellings_are_read(void **state) {
-    (void)state;
+TEST(test_config_common_spellings_are_read) {
     compare(BASE "zone: a\n", "\ufeff" BASE "zone: a\r\n");
     compare(BASE "dev: true\nlatitude: 1.5\nlimits: {cache_mb: 16, write_buffer_mb: 2}",
             BASE "insecure: False\ndev: 'TRUE'\nlatitude: '1.5'\nlimits.cache_mb: \"16\"\n"
@@ -69,8 +64,7 @@ static void test_config_common_spellings_are_read(void **state) {
     assert_string_equal(config.data_dir, "/d");
 }
 
-static void test_config_errors_name_invisible_characters(void **state) {
-    (void)state;
+TEST(test_config_errors_name_invisible_characters) {
     refuse("\ufeff" BASE "# \u00a0\nlog:\n\tlevel: info\n", "line 4 has a tab");
     refuse("data_dir:\u00a0/d\nzone: a\n", "line 1 has a no-break space");
     refuse(BASE "log:\n  level:\u00a0info\n", "line 3 has a no-break space");
@@ -79,8 +73,7 @@ static void test_config_errors_name_invisible_characters(void **state) {
     refuse(BASE "zone\u200b: a\n", "line 2 has a zero-width space");
 }
 
-static void test_config_suspicious_text_is_reported(void **state) {
-    (void)state;
+TEST(test_config_suspicious_text_is_reported) {
     static const char *const values[] = {"None",    "false",     "stdout",   "~/a",
                                          "$HOME/a", "'{{ a }}'", "<path>",   "s3://a",
                                          "/a#b",    "/a,",       "/a\u00a0", "\u201c/a\u201d"};
@@ -97,8 +90,7 @@ static void test_config_suspicious_text_is_reported(void **state) {
     node_config_each_suspicious(&config, suspected);
 }
 
-static void test_config_changes_of_every_type_are_pending(void **state) {
-    (void)state;
+TEST(test_config_changes_of_every_type_are_pending) {
     static const char *const names[] = {"tls.dir",      "data_dir", "listen.rpc", "advertise.rpc",
                                         "join",         "zone",     "latitude",   "dev",
                                         "read.threads", "join"};
@@ -111,8 +103,7 @@ static void test_config_changes_of_every_type_are_pending(void **state) {
     compare(BASE "tls.dir: /a", BASE "tls.dir: /b\njoin: [a:1]\nlog: {level: warn, slow_ms: 1}");
 }
 
-static void test_config_memory_defaults_follow_the_limit(void **state) {
-    (void)state;
+TEST(test_config_memory_defaults_follow_the_limit) {
     const struct node_config defaults = parsed(BASE);
     struct node_config config = defaults;
     assert_int_equal(node_config_fit_memory(&config, UINT64_MAX).limit_mb, 0);
@@ -127,24 +118,10 @@ static void test_config_memory_defaults_follow_the_limit(void **state) {
     assert_int_equal(node_config_check(&config, NULL), STATUS_OK);
 }
 
-static void test_config_explicit_memory_settings_win(void **state) {
-    (void)state;
+TEST(test_config_explicit_memory_settings_win) {
     struct node_config config =
         parsed(BASE "limits: {memory_mb: 1GiB, cache_mb: 256, write_buffer_mb: ~}");
     assert_int_equal(node_config_fit_memory(&config, 512 << 20).limit_mb, 1024);
     assert_int_equal(config.cache_mb, 256);
     assert_int_equal(config.write_buffer_mb, 32);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_config_null_means_unset),
-        cmocka_unit_test(test_config_common_spellings_are_read),
-        cmocka_unit_test(test_config_errors_name_invisible_characters),
-        cmocka_unit_test(test_config_suspicious_text_is_reported),
-        cmocka_unit_test(test_config_changes_of_every_type_are_pending),
-        cmocka_unit_test(test_config_memory_defaults_follow_the_limit),
-        cmocka_unit_test(test_config_explicit_memory_settings_win),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,13 +3,9 @@
 #include "api/proto/methods.h"
 
 #include "api/proto/lightcone.pb-c.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
 
 #define ROW(Service, Method, name, Messages, ...) \
     {"/lightcone.v1." #Service "/" #Method, #Messages "Request", #Messages "Response"},
@@ -22,8 +18,7 @@ static const struct {
 enum { ROW_COUNT = sizeof(ROWS) / sizeof(ROWS[0]) };
 
 // Each row names a different method of the schema, and there are as many rows as methods.
-static void test_the_table_matches_the_schema(void **state) {
-    (void)state;
+TEST(test_the_table_matches_the_schema) {
     assert_int_equal(ROW_COUNT, lightcone__v1__data__descriptor.n_methods +
                                     lightcone__v1__outbox__descriptor.n_methods +
                                     lightcone__v1__admin__descriptor.n_methods);
@@ -44,9 +39,8 @@ static bool may_resend(const char *path, const ProtobufCMessage *request) {
 }
 
 // The client used to guess this from the end of a method's name.
-static void test_reads_and_plans_may_be_resent_but_not_changes(void **state) {
+TEST(test_reads_and_plans_may_be_resent_but_not_changes) {
     Lightcone__V1__NodeChangeRequest change = LIGHTCONE__V1__NODE_CHANGE_REQUEST__INIT;
-    (void)state;
     assert_true(may_resend("/lightcone.v1.Admin/ShardHeat", NULL));
     assert_true(may_resend("/lightcone.v1.Admin/KeyspaceFence", NULL));
     assert_false(may_resend("/lightcone.v1.Data/Commit", NULL));
@@ -54,12 +48,4 @@ static void test_reads_and_plans_may_be_resent_but_not_changes(void **state) {
     assert_false(may_resend("/lightcone.v1.Admin/NodeChange", &change.base));
     change.plan = true;
     assert_true(may_resend("/lightcone.v1.Admin/NodeChange", &change.base));
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_table_matches_the_schema),
-        cmocka_unit_test(test_reads_and_plans_may_be_resent_but_not_changes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,19 +2,14 @@
 // A server with a gate that the test opens and shuts.
 #include "api/rpc/admission.h"
 #include "dataplane/base/assert.h"
+#include "tests/lib/test.h"
 #include "tests/unit/api/rpc/test_client.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdatomic.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 enum { CODE_DENIED = 7, CODE_UNAUTHENTICATED = 16 };
 
@@ -95,9 +90,8 @@ static struct rpc_server *serve(const char *echo_path) {
 }
 
 // Runs first: the core's threads do not come along through a fork.
-static void test_a_method_without_a_rule_is_not_served(void **state) {
+TEST(test_a_method_without_a_rule_is_not_served) {
     int status = 0;
-    (void)state;
     const pid_t child = fork();
     if (child == 0) {
         (void)serve("/test.T/Forgotten");
@@ -112,10 +106,9 @@ static int code_of(struct test_reply reply) {
     return reply.code;
 }
 
-static void test_a_shut_gate_refuses_calls_and_recalls_streams(void **state) {
+TEST(test_a_shut_gate_refuses_calls_and_recalls_streams) {
     struct rpc_server *server = serve("/test.T/Echo");
     char address[32];
-    (void)state;
     (void)snprintf(address, sizeof(address), "127.0.0.1:%u", rpc_port(server));
     struct test_client *client = test_client_create(address);
     // Calls are pooled, and each one finds its pass zeroed.
@@ -137,12 +130,4 @@ static void test_a_shut_gate_refuses_calls_and_recalls_streams(void **state) {
     test_client_destroy(client);
     rpc_stop(server, 100);
     rpc_destroy(server);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_method_without_a_rule_is_not_served),
-        cmocka_unit_test(test_a_shut_gate_refuses_calls_and_recalls_streams),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

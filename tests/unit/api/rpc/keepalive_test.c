@@ -1,17 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/rpc/keepalive.h"
 
+#include "tests/lib/test.h"
+
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 enum { TAG = 54321, STEP_MS = 10, STEPS_MAX = 30, PAUSE_MS = 2 * STEPS_MAX * STEP_MS };
 static const struct rpc_keepalive RULE = {TAG, STEPS_MAX *STEP_MS, STEP_MS};
@@ -56,6 +53,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // Returns whether the connection is still open after the checks, each of which follows `act`.
 static bool survives(struct connection *it, uint32_t steps, void (*act)(struct connection *it)) {
     for (uint32_t i = 0; i < steps; i++) {
@@ -85,17 +84,17 @@ static void fill_and_read(struct connection *it) {
     assert_true(recv(it->peer, data, sizeof(data), 0) > 0);
 }
 
-static void test_only_responses_keep_a_connection_open(void **state) {
+TEST(test_only_responses_keep_a_connection_open) {
     assert_true(survives(*state, 3 * STEPS_MAX, answer));
     assert_false(survives(*state, 3 * STEPS_MAX, send_a_byte));
 }
 
-static void test_a_queue_is_a_sign_of_life_while_it_drains(void **state) {
+TEST(test_a_queue_is_a_sign_of_life_while_it_drains) {
     assert_true(survives(*state, 3 * STEPS_MAX, fill_and_read));
     assert_false(survives(*state, 5 * STEPS_MAX, fill));
 }
 
-static void test_a_pause_counts_as_one_step_and_hides_no_response(void **state) {
+TEST(test_a_pause_counts_as_one_step_and_hides_no_response) {
     struct connection *it = *state;
     assert_true(survives(it, STEPS_MAX - 1, NULL));
     answer(it);
@@ -105,7 +104,7 @@ static void test_a_pause_counts_as_one_step_and_hides_no_response(void **state) 
     assert_false(survives(it, 1, NULL));
 }
 
-static void test_a_pause_within_a_check_hides_no_response(void **state) {
+TEST(test_a_pause_within_a_check_hides_no_response) {
     struct connection *it = *state;
     assert_true(survives(it, STEPS_MAX - 1, NULL));
     answer(it);
@@ -114,21 +113,8 @@ static void test_a_pause_within_a_check_hides_no_response(void **state) {
     assert_int_equal(query_pause_ms, 0);
 }
 
-static void test_a_socket_without_the_tag_is_left_alone(void **state) {
+TEST(test_a_socket_without_the_tag_is_left_alone) {
     struct connection *it = *state;
     assert_int_equal(setsockopt(it->fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(int){0}, sizeof(int)), 0);
     assert_true(survives(it, 3 * STEPS_MAX, NULL));
-}
-
-#define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_only_responses_keep_a_connection_open),
-        TEST(test_a_queue_is_a_sign_of_life_while_it_drains),
-        TEST(test_a_pause_counts_as_one_step_and_hides_no_response),
-        TEST(test_a_pause_within_a_check_hides_no_response),
-        TEST(test_a_socket_without_the_tag_is_left_alone),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

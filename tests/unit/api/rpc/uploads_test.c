@@ -3,19 +3,16 @@
 #include "api/rpc/admission.h"
 #include "api/rpc/core_init.h"
 #include "dataplane/base/mark.h"
+#include "tests/lib/test.h"
 #include "tests/unit/api/rpc/test_client.h"
 
 #include <arpa/inet.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 enum { DATA = 0, HEADERS = 1, SETTINGS = 4, PING = 6, END_HEADERS = 4 };
 enum { REQUESTS_SIZE = 6000, POOL_SIZE = 2 * REQUESTS_SIZE };
@@ -156,8 +153,9 @@ static int teardown(void **state) {
     return 0;
 }
 
-static void test_only_the_stream_that_does_not_fit_is_drained(void **state) {
-    (void)state;
+TEST_FIXTURE(setup, teardown);
+
+TEST(test_only_the_stream_that_does_not_fit_is_drained) {
     const uint32_t idle = open_stream(TALK);
     const uint32_t admitted = fill_pool(TALK);
     const uint32_t small = announce(open_stream(TALK), RPC_SMALL_SIZE);
@@ -174,8 +172,7 @@ static void test_only_the_stream_that_does_not_fit_is_drained(void **state) {
     assert_int_equal(cancellations, 0);
 }
 
-static void test_refused_messages_cannot_pile_up(void **state) {
-    (void)state;
+TEST(test_refused_messages_cannot_pile_up) {
     (void)fill_pool(TALK);
     const uint32_t first = announce(open_stream(TALK), POOL_SIZE);
     const uint32_t second = announce(open_stream(TALK), POOL_SIZE);
@@ -185,8 +182,7 @@ static void test_refused_messages_cannot_pile_up(void **state) {
     AWAIT(cancellations == 1)
 }
 
-static void test_health_checks_are_bounded_but_small_ones_pass(void **state) {
-    (void)state;
+TEST(test_health_checks_are_bounded_but_small_ones_pass) {
     (void)fill_pool(CHECK);
     (void)announce(open_stream(CHECK), POOL_SIZE);
     AWAIT(pool().refused == 1)
@@ -200,8 +196,7 @@ static void test_health_checks_are_bounded_but_small_ones_pass(void **state) {
     test_client_destroy(client);
 }
 
-static void test_an_oversized_message_is_refused_at_its_prefix(void **state) {
-    (void)state;
+TEST(test_an_oversized_message_is_refused_at_its_prefix) {
     (void)announce(open_stream(TALK), RPC_MESSAGE_SIZE_MAX + 1);
     AWAIT(cancellations == 1)
     (void)announce(open_stream(TALK), RPC_MESSAGE_SIZE_MAX);
@@ -220,8 +215,7 @@ static void send_message(uint32_t stream, uint32_t size) {
     send_frame(DATA, announce(stream, size - 5), zeros, size - 5);
 }
 
-static void test_a_backlog_counts_until_it_is_read(void **state) {
-    (void)state;
+TEST(test_a_backlog_counts_until_it_is_read) {
     const uint32_t stream = open_paused();
     for (uint32_t i = 0; i < 5; i++) {
         send_message(stream, 1000);
@@ -237,8 +231,7 @@ static void test_a_backlog_counts_until_it_is_read(void **state) {
     assert_int_equal(pool().refused, 0);
 }
 
-static void test_backlogs_cannot_pile_up(void **state) {
-    (void)state;
+TEST(test_backlogs_cannot_pile_up) {
     send_message(open_paused(), POOL_SIZE);
     send_message(open_paused(), REQUESTS_SIZE);
     const uint32_t last = open_paused();
@@ -248,8 +241,7 @@ static void test_backlogs_cannot_pile_up(void **state) {
     assert_int_equal(pool().used, POOL_SIZE);
 }
 
-static void test_data_after_a_unary_request_counts_until_the_reply(void **state) {
-    (void)state;
+TEST(test_data_after_a_unary_request_counts_until_the_reply) {
     const uint32_t stream = announce(open_stream(HOLD), 0);
     AWAIT(messages == 1)
     send_message(stream, POOL_SIZE);
@@ -260,8 +252,7 @@ static void test_data_after_a_unary_request_counts_until_the_reply(void **state)
     AWAIT(pool().used == 0)
 }
 
-static void test_a_stream_ends_if_its_client_ignores_the_deadline(void **state) {
-    (void)state;
+TEST(test_a_stream_ends_if_its_client_ignores_the_deadline) {
     mark_reset_all();
     timeout = "1S";
     (void)open_paused();
@@ -276,8 +267,7 @@ static uint64_t calls(void) {
 }
 
 // Anything that gRPC read meanwhile would count in no pool.
-static void test_a_busy_poller_reads_nothing_and_loses_no_call(void **state) {
-    (void)state;
+TEST(test_a_busy_poller_reads_nothing_and_loses_no_call) {
     uint8_t frames[4096];
     is_poller_held = true;
     (void)open_paused();
@@ -294,25 +284,6 @@ static void test_a_busy_poller_reads_nothing_and_loses_no_call(void **state) {
     AWAIT(calls() == 4000)
 }
 
-static void test_abseil_has_the_functions_that_are_called_by_name(void **state) {
-    (void)state;
+TEST_WITH(test_abseil_has_the_functions_that_are_called_by_name, NULL, NULL) {
     assert_true(rpc_core_init());
-}
-
-#define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_only_the_stream_that_does_not_fit_is_drained),
-        TEST(test_refused_messages_cannot_pile_up),
-        TEST(test_health_checks_are_bounded_but_small_ones_pass),
-        TEST(test_an_oversized_message_is_refused_at_its_prefix),
-        TEST(test_a_backlog_counts_until_it_is_read),
-        TEST(test_backlogs_cannot_pile_up),
-        TEST(test_data_after_a_unary_request_counts_until_the_reply),
-        TEST(test_a_stream_ends_if_its_client_ignores_the_deadline),
-        TEST(test_a_busy_poller_reads_nothing_and_loses_no_call),
-        cmocka_unit_test(test_abseil_has_the_functions_that_are_called_by_name),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,13 +2,10 @@
 // The order of the calls that wait for a lock on one node.
 #include "api/stream/lock_line.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
+#include "tests/lib/test.h"
+
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define NEVER UINT64_MAX
 enum { A, B, C, CALLS };
@@ -59,8 +56,9 @@ static int teardown(void **state) {
     return lines.by_key != NULL;
 }
 
-static void test_only_the_first_tries_and_wakes_only_the_next(void **state) {
-    (void)state;
+TEST_FIXTURE(setup, teardown);
+
+TEST(test_only_the_first_tries_and_wakes_only_the_next) {
     assert_int_equal(turn(A), 0);
     assert_int_equal(turn(B), NEVER);
     leave(A, LOCK_EXIT_DONE);
@@ -72,16 +70,14 @@ static void test_only_the_first_tries_and_wakes_only_the_next(void **state) {
     assert_int_equal(turn(A), NEVER);
 }
 
-static void test_each_key_has_its_own_line(void **state) {
-    (void)state;
+TEST(test_each_key_has_its_own_line) {
     leave(C, LOCK_EXIT_DONE);
     join_as(C, "other", "c");
     assert_int_equal(turn(C), 0);
     assert_int_equal(wakes[A] + wakes[B], 0);
 }
 
-static void test_a_client_keeps_its_place_between_calls(void **state) {
-    (void)state;
+TEST(test_a_client_keeps_its_place_between_calls) {
     leave(B, LOCK_EXIT_TIMEOUT);
     leave(A, LOCK_EXIT_TIMEOUT);
     assert_int_equal(turn(C), 0);
@@ -93,8 +89,7 @@ static void test_a_client_keeps_its_place_between_calls(void **state) {
     assert_int_equal(turn(B), 0);
 }
 
-static void test_a_place_is_for_one_call_of_one_connection(void **state) {
-    (void)state;
+TEST(test_a_place_is_for_one_call_of_one_connection) {
     leave(A, LOCK_EXIT_TIMEOUT);
     join_as(A, "k", "stranger");
     assert_int_equal(turn(A), NEVER);
@@ -105,34 +100,18 @@ static void test_a_place_is_for_one_call_of_one_connection(void **state) {
     }
 }
 
-static void test_a_place_expires(void **state) {
-    (void)state;
+TEST(test_a_place_expires) {
     leave(A, LOCK_EXIT_TIMEOUT);
     now_ns += LOCK_PLACE_NS;
     join(A);
     assert_int_equal(turn(B), 0);
 }
 
-static void test_the_line_pauses_for_the_loser_of_a_race(void **state) {
-    (void)state;
+TEST(test_the_line_pauses_for_the_loser_of_a_race) {
     leave(A, LOCK_EXIT_LOST);
     assert_int_equal(turn(B), now_ns + LOCK_PAUSE_NS);
     join(A);
     assert_int_equal(turn(A), 0);
     leave(A, LOCK_EXIT_DONE);
     assert_int_equal(turn(B), 0);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_only_the_first_tries_and_wakes_only_the_next),
-        TEST(test_each_key_has_its_own_line),
-        TEST(test_a_client_keeps_its_place_between_calls),
-        TEST(test_a_place_is_for_one_call_of_one_connection),
-        TEST(test_a_place_expires),
-        TEST(test_the_line_pauses_for_the_loser_of_a_race),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

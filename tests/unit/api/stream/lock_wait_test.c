@@ -2,12 +2,10 @@
 // The steps of a call that acquires or observes a lock.
 #include "api/stream/lock_wait.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/lib/test.h"
+
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 #define MINE   "3031323334353637383910cc10cc10cc"
 #define THEIRS "0123456789abcdef0123456789abcdef"
@@ -58,18 +56,16 @@ static struct lock_wait waiter(uint64_t expires_ns) {
     return wait;
 }
 
-static void test_a_value_has_the_stored_format(void **state) {
+TEST(test_a_value_has_the_stored_format) {
     struct lock_value value;
-    (void)state;
     lock_value_init(&value, SLICE_LITERAL("0123456789"), SLICE_LITERAL("a b"));
     assert_true(slice_equal(slice_make(value.data, value.size), SLICE_LITERAL(MINE " a b")));
     assert_true(slice_equal(lock_value_owner(&value), SLICE_LITERAL(MINE)));
     assert_true(slice_equal(lock_value_text(&value), SLICE_LITERAL("a b")));
 }
 
-static void test_other_values_are_refused(void **state) {
+TEST(test_other_values_are_refused) {
     const char *const values[] = {"", "0123", THEIRS "x", "0123456789ABCDEF0123456789abcdef"};
-    (void)state;
     for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) {
         struct lock_wait wait = {0};
         reads(&wait, SECOND, values[i], 0);
@@ -77,9 +73,8 @@ static void test_other_values_are_refused(void **state) {
     }
 }
 
-static void test_renewals_cause_no_reads_and_a_release_a_commit(void **state) {
+TEST(test_renewals_cause_no_reads_and_a_release_a_commit) {
     struct lock_wait wait = waiter(3 * SECOND);
-    (void)state;
     changes(&wait, 2 * SECOND, THEIRS, 5 * SECOND);
     expect(&wait, 4 * SECOND, LOCK_SLEEP);
     assert_int_equal(wait.turns, 1);
@@ -88,17 +83,15 @@ static void test_renewals_cause_no_reads_and_a_release_a_commit(void **state) {
 }
 
 // Regression: such a waiter never tried, so the leader never gave it a turn.
-static void test_a_waiter_that_missed_a_handoff_tries_anyway(void **state) {
+TEST(test_a_waiter_that_missed_a_handoff_tries_anyway) {
     struct lock_wait wait = waiter(0);
-    (void)state;
     changes(&wait, 2 * SECOND, NULL, 0);
     changes(&wait, 3 * SECOND, THEIRS, 0);
     expect(&wait, 3 * SECOND, LOCK_COMMIT);
 }
 
-static void test_an_expiry_is_confirmed_by_a_read(void **state) {
+TEST(test_an_expiry_is_confirmed_by_a_read) {
     struct lock_wait wait = waiter(3 * SECOND);
-    (void)state;
     assert_in_range(expect(&wait, 5 * SECOND / 2, LOCK_SLEEP), 3 * SECOND, 301 * SECOND / 100);
     reads(&wait, 3 * SECOND, THEIRS, 3 * SECOND);  // the leader's clock is behind
     const uint64_t again_ns = expect(&wait, 3 * SECOND, LOCK_SLEEP);
@@ -107,9 +100,8 @@ static void test_an_expiry_is_confirmed_by_a_read(void **state) {
     expect(&wait, again_ns, LOCK_COMMIT);
 }
 
-static void test_a_wait_ends_with_a_commit(void **state) {
+TEST(test_a_wait_ends_with_a_commit) {
     struct lock_wait wait = waiter(0);
-    (void)state;
     assert_int_equal(expect(&wait, SECOND, LOCK_SLEEP), UNTIL);
     expect(&wait, UNTIL, LOCK_COMMIT);
     lock_wait_on_busy(&wait);
@@ -117,18 +109,16 @@ static void test_a_wait_ends_with_a_commit(void **state) {
     expect(&wait, UNTIL, LOCK_GIVE_UP);  // although the lock is free: the id is used up
 }
 
-static void test_a_resent_request_does_not_wait(void **state) {
+TEST(test_a_resent_request_does_not_wait) {
     struct lock_wait wait = acquisition();
-    (void)state;
     reads(&wait, SECOND, THEIRS, 0);
     expect(&wait, SECOND, LOCK_CHECK_ID);
     lock_wait_on_id(&wait, true);
     expect(&wait, SECOND, LOCK_COMMIT);
 }
 
-static void test_an_earlier_attempt_may_win_during_the_wait(void **state) {
+TEST(test_an_earlier_attempt_may_win_during_the_wait) {
     struct lock_wait wait = waiter(0);
-    (void)state;
     changes(&wait, 2 * SECOND, MINE, 0);
     expect(&wait, 2 * SECOND, LOCK_CHECK_ID);
     lock_wait_on_id(&wait, false);  // it had another id, and locks are not reentrant
@@ -145,18 +135,16 @@ static struct lock_wait second_in_line(void) {
     return wait;
 }
 
-static void test_a_waiter_behind_another_only_commits_when_its_wait_ends(void **state) {
+TEST(test_a_waiter_behind_another_only_commits_when_its_wait_ends) {
     struct lock_wait wait = second_in_line();
-    (void)state;
     expect(&wait, UNTIL, LOCK_COMMIT);
     lock_wait_on_busy(&wait);
     reads(&wait, UNTIL, THEIRS, 0);
     expect(&wait, UNTIL, LOCK_GIVE_UP);
 }
 
-static void test_a_waiter_behind_another_finds_its_earlier_attempt(void **state) {
+TEST(test_a_waiter_behind_another_finds_its_earlier_attempt) {
     struct lock_wait wait = second_in_line();
-    (void)state;
     assert_false(lock_wait_on_owner(&wait, SLICE_LITERAL(THEIRS)));
     assert_true(lock_wait_on_owner(&wait, SLICE_LITERAL(MINE)));
     expect(&wait, SECOND, LOCK_CHECK_ID);
@@ -164,9 +152,8 @@ static void test_a_waiter_behind_another_finds_its_earlier_attempt(void **state)
     expect(&wait, SECOND, LOCK_COMMIT);
 }
 
-static void test_a_handoff_during_a_standby_causes_no_commit(void **state) {
+TEST(test_a_handoff_during_a_standby_causes_no_commit) {
     struct lock_wait wait = waiter(0);
-    (void)state;
     changes(&wait, 2 * SECOND, NULL, 0);
     wait.turn_ns = 3 * SECOND;
     assert_int_equal(expect(&wait, 2 * SECOND, LOCK_STAND_BY), 3 * SECOND);
@@ -174,9 +161,8 @@ static void test_a_handoff_during_a_standby_causes_no_commit(void **state) {
     expect(&wait, 3 * SECOND, LOCK_SLEEP);
 }
 
-static void test_a_late_change_is_ignored(void **state) {
+TEST(test_a_late_change_is_ignored) {
     struct lock_wait wait = {0};
-    (void)state;
     reads(&wait, 2 * SECOND, NULL, 0);
     changes(&wait, SECOND, THEIRS, 0);
     assert_int_equal(wait.state, LOCK_FREE);
@@ -185,29 +171,9 @@ static void test_a_late_change_is_ignored(void **state) {
     expect(&wait, 2 * SECOND, LOCK_READ);
 }
 
-static void test_a_wait_leaves_time_for_the_commit(void **state) {
-    (void)state;
+TEST(test_a_wait_leaves_time_for_the_commit) {
     assert_int_equal(lock_wait_until_ns(SECOND, 5000, UINT64_MAX), 6 * SECOND);
     assert_int_equal(lock_wait_until_ns(SECOND, 60000, 11 * SECOND), 9 * SECOND);
     assert_int_equal(lock_wait_until_ns(SECOND, 60000, 3 * SECOND), 2 * SECOND);
     assert_int_equal(lock_wait_until_ns(SECOND, 60000, 0), SECOND);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_value_has_the_stored_format),
-        cmocka_unit_test(test_other_values_are_refused),
-        cmocka_unit_test(test_renewals_cause_no_reads_and_a_release_a_commit),
-        cmocka_unit_test(test_a_waiter_that_missed_a_handoff_tries_anyway),
-        cmocka_unit_test(test_an_expiry_is_confirmed_by_a_read),
-        cmocka_unit_test(test_a_wait_ends_with_a_commit),
-        cmocka_unit_test(test_a_resent_request_does_not_wait),
-        cmocka_unit_test(test_an_earlier_attempt_may_win_during_the_wait),
-        cmocka_unit_test(test_a_waiter_behind_another_only_commits_when_its_wait_ends),
-        cmocka_unit_test(test_a_waiter_behind_another_finds_its_earlier_attempt),
-        cmocka_unit_test(test_a_handoff_during_a_standby_causes_no_commit),
-        cmocka_unit_test(test_a_late_change_is_ignored),
-        cmocka_unit_test(test_a_wait_leaves_time_for_the_commit),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,16 +4,13 @@
 #include "controlplane/catalog/catalog_access.h"
 #include "controlplane/catalog/catalog_jobs.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 struct member {
     struct engine *engine;
@@ -107,8 +104,7 @@ static void send_snapshot(const struct member *from, const struct member *to) {
     buf_deinit(&chunk);
 }
 
-static void test_restart_and_snapshot(void **state) {
-    (void)state;
+TEST(test_restart_and_snapshot) {
     struct member members[2] = {0};
     for (size_t i = 0; i < 2; i++) {
         members[i].engine = sim_engine_create(&(struct sim_engine_options){0, false});
@@ -127,9 +123,4 @@ static void test_restart_and_snapshot(void **state) {
         halt(&members[i]);
         engine_close(members[i].engine);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_restart_and_snapshot)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

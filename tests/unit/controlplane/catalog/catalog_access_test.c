@@ -8,16 +8,13 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 static struct catalog *catalog;
 static struct buf bytes;
@@ -59,6 +56,8 @@ static int teardown(void **state) {
     buf_deinit(&bytes);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static struct catalog_access_change change(enum catalog_access_step step, const char *user,
                                            uint64_t id) {
@@ -137,8 +136,7 @@ static void follow(struct catalog *follower) {
     assert_int_equal(catalog_digest(follower), catalog_digest(catalog));
 }
 
-static void test_every_field_reaches_a_follower(void **state) {
-    (void)state;
+TEST(test_every_field_reaches_a_follower) {
     struct catalog_access_change grant = change(CATALOG_GRANT_ADD, "", 0);
     struct catalog_access_change token = change(CATALOG_TOKEN_CREATE, "", 0);
     grant.grant = (struct catalog_grant){0, 0, "a@b", CATALOG_ROLE_WRITER, 1, 3, "e\0u", "me", {7}};
@@ -162,8 +160,7 @@ static void test_every_field_reaches_a_follower(void **state) {
     catalog_destroy(follower);
 }
 
-static void test_removals_take_what_they_name(void **state) {
-    (void)state;
+TEST(test_removals_take_what_they_name) {
     for (uint32_t i = 0; i < 4; i++) {
         assert_int_equal(add(i < 2 ? "app" : "other", i % 2), STATUS_OK);
         assert_int_equal(send(change(CATALOG_TOKEN_CREATE, i < 2 ? "app" : "other", 0)), STATUS_OK);
@@ -184,8 +181,7 @@ static void test_removals_take_what_they_name(void **state) {
 }
 
 // Goal: no copy of a command has a second effect, with its receipt or after that was dropped.
-static void test_late_copies_change_nothing(void **state) {
-    (void)state;
+TEST(test_late_copies_change_nothing) {
     const struct catalog_access_change old[] = {
         change(CATALOG_GRANT_ADD, "app", 0), change(CATALOG_GRANT_ADD, "app", 0),
         change(CATALOG_TOKEN_CREATE, "app", 0), change(CATALOG_GRANT_REMOVE, "app", 0)};
@@ -211,8 +207,7 @@ static void test_late_copies_change_nothing(void **state) {
     assert_true(catalog_grant_count(catalog) == 1 && catalog_token_count(catalog) == 0);
 }
 
-static void test_bad_commands_are_refused(void **state) {
-    (void)state;
+TEST(test_bad_commands_are_refused) {
     const char *const users[] = {"", "root", "*", "a b", "a/b"};
     for (size_t i = 0; i < sizeof(users) / sizeof(users[0]); i++) {
         assert_int_equal(add(users[i], 1), STATUS_INVALID_ARGUMENT);
@@ -239,8 +234,7 @@ static void test_bad_commands_are_refused(void **state) {
 }
 
 // Goal: the largest state is digested and sent; only expired tokens give way.
-static void test_limits(void **state) {
-    (void)state;
+TEST(test_limits) {
     char user[CATALOG_USER_SIZE];
     for (uint32_t i = 0; i <= CATALOG_GRANTS_MAX; i++) {
         const enum status wanted = i < CATALOG_GRANTS_MAX ? STATUS_OK : STATUS_RESOURCE_EXHAUSTED;
@@ -265,8 +259,7 @@ static void test_limits(void **state) {
     assert_true(catalog_token_at(catalog, 0)->id == 1 && catalog_token_at(catalog, 1)->id == 4);
 }
 
-static void test_grants_follow_their_keyspace(void **state) {
-    (void)state;
+TEST(test_grants_follow_their_keyspace) {
     assert_int_equal(add("app", 1), STATUS_OK);
     assert_int_equal(add("all", CATALOG_ALL_KEYSPACES), STATUS_OK);
     assert_int_equal(rename_to(1, "new"), STATUS_OK);
@@ -291,8 +284,7 @@ static void test_grants_follow_their_keyspace(void **state) {
 }
 
 // Goal: from version 14, only a command counts as a removal, and followers learn the difference.
-static void test_lapsed_grants_are_not_removed_ones(void **state) {
-    (void)state;
+TEST(test_lapsed_grants_are_not_removed_ones) {
     for (uint32_t version = CLUSTER_VERSION_13; version <= CLUSTER_VERSION_14; version++) {
         struct catalog *follower = catalog_create();
         begin(version);
@@ -311,8 +303,7 @@ static void test_lapsed_grants_are_not_removed_ones(void **state) {
     }
 }
 
-static void test_the_setting(void **state) {
-    (void)state;
+TEST(test_the_setting) {
     char text[CATALOG_VALUE_TEXT_SIZE];
     assert_false(catalog_auth_only_logs(catalog));
     assert_int_equal(set_auth("off"), STATUS_INVALID_ARGUMENT);
@@ -330,8 +321,7 @@ static enum status register_as(const char *certificate) {
     return kit_register(catalog, &command).status;
 }
 
-static void test_version_8_takes_none_of_it(void **state) {
-    (void)state;
+TEST(test_version_8_takes_none_of_it) {
     begin(CLUSTER_VERSION_8);
     const uint64_t digest = catalog_digest(catalog);
     for (uint32_t step = 0; step < CATALOG_ACCESS_STEP_COUNT; step++) {
@@ -345,8 +335,7 @@ static void test_version_8_takes_none_of_it(void **state) {
     assert_int_equal(add("app", 1), STATUS_OK);
 }
 
-static void test_a_node_keeps_its_first_name(void **state) {
-    (void)state;
+TEST(test_a_node_keeps_its_first_name) {
     static const struct {
         const char *given;
         const char *held;
@@ -389,8 +378,7 @@ static void change_something(struct prng *prng) {
 
 // Goal: with deltas lost, late and repeated, a follower holds what the catalogue held at its
 // version.
-static void test_followers_agree(void **state) {
-    (void)state;
+TEST(test_followers_agree) {
     enum { TURNS = 2000, KEPT = 8 };
     static uint64_t digests[2 * TURNS];
     struct bytes *deltas[KEPT] = {0};
@@ -422,8 +410,7 @@ static void test_followers_agree(void **state) {
 }
 
 // Goal: a damaged delta that is refused gives no grants, and one that is taken is sound.
-static void test_damaged_deltas(void **state) {
-    (void)state;
+TEST(test_damaged_deltas) {
     assert_int_equal(add("app", 1), STATUS_OK);
     assert_int_equal(add("other", 0), STATUS_OK);
     assert_int_equal(send(change(CATALOG_TOKEN_CREATE, "app", 0)), STATUS_OK);
@@ -453,8 +440,7 @@ static enum status revoke_as(const char *subject, uint32_t key, uint64_t cutoff_
     return send(command);
 }
 
-static void test_a_cutoff_spares_only_its_own_key_within_its_second(void **state) {
-    (void)state;
+TEST(test_a_cutoff_spares_only_its_own_key_within_its_second) {
     const struct tls_revocation cutoff = {"user/ann", {1}, 100};
     assert_true(tls_revocation_covers(&cutoff, &(struct tls_identity){"user/ann", {1}, 99}));
     assert_true(tls_revocation_covers(&cutoff, &(struct tls_identity){"user/ann", {2}, 100}));
@@ -466,8 +452,7 @@ static void test_a_cutoff_spares_only_its_own_key_within_its_second(void **state
     assert_false(tls_revocation_covers(&key, &(struct tls_identity){"user/ann", {2}, 1}));
 }
 
-static void test_a_full_list_of_revocations_has_room_for_root(void **state) {
-    (void)state;
+TEST(test_a_full_list_of_revocations_has_room_for_root) {
     begin(CLUSTER_VERSION_11);
     assert_int_equal(revoke_as("user/ann", 0, 100), STATUS_FAILED_PRECONDITION);
     begin(CLUSTER_VERSION_REVOCATION);
@@ -491,25 +476,4 @@ static void test_a_full_list_of_revocations_has_room_for_root(void **state) {
     assert_int_equal(catalog_revocations(follower)->count, CATALOG_REVOCATIONS_MAX + 1);
     assert_int_equal(catalog_revocation(follower, receipt.id)->rule.cutoff_s, 101);
     catalog_destroy(follower);
-}
-
-int main(void) {
-#define ACCESS_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        ACCESS_TEST(test_every_field_reaches_a_follower),
-        ACCESS_TEST(test_removals_take_what_they_name),
-        ACCESS_TEST(test_late_copies_change_nothing),
-        ACCESS_TEST(test_bad_commands_are_refused),
-        ACCESS_TEST(test_limits),
-        ACCESS_TEST(test_grants_follow_their_keyspace),
-        ACCESS_TEST(test_lapsed_grants_are_not_removed_ones),
-        ACCESS_TEST(test_the_setting),
-        ACCESS_TEST(test_version_8_takes_none_of_it),
-        ACCESS_TEST(test_a_node_keeps_its_first_name),
-        ACCESS_TEST(test_followers_agree),
-        ACCESS_TEST(test_damaged_deltas),
-        ACCESS_TEST(test_a_cutoff_spares_only_its_own_key_within_its_second),
-        ACCESS_TEST(test_a_full_list_of_revocations_has_room_for_root),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

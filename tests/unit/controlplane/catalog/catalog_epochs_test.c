@@ -3,15 +3,11 @@
 #include "controlplane/catalog/catalog_epochs.h"
 
 #include "controlplane/catalog/catalog_recover.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 static struct catalog *founded(uint32_t cluster_version) {
     struct catalog *catalog = catalog_create();
@@ -56,8 +52,7 @@ static void send_delta(const struct catalog *from, struct catalog *to) {
     buf_deinit(&delta);
 }
 
-static void test_a_copy_is_behind_until_it_forks(void **state) {
-    (void)state;
+TEST(test_a_copy_is_behind_until_it_forks) {
     struct catalog *catalog = founded(CLUSTER_VERSION_EPOCHS);
     const uint64_t shared = add(catalog, (struct catalog_add_epoch){1, 1000, 0});
     struct catalog *copy = catalog_copy(catalog);
@@ -75,8 +70,7 @@ static void test_a_copy_is_behind_until_it_forks(void **state) {
     catalog_destroy(catalog);
 }
 
-static void test_histories_differ_also_with_a_clock_that_is_behind(void **state) {
-    (void)state;
+TEST(test_histories_differ_also_with_a_clock_that_is_behind) {
     struct catalog *catalog = founded(CLUSTER_VERSION_EPOCHS);
     const uint64_t first = add(catalog, (struct catalog_add_epoch){1, 9000, UINT32_MAX});
     struct catalog *copy = catalog_copy(catalog);
@@ -89,8 +83,7 @@ static void test_histories_differ_also_with_a_clock_that_is_behind(void **state)
     catalog_destroy(catalog);
 }
 
-static void test_a_retry_and_an_older_cluster_change_nothing(void **state) {
-    (void)state;
+TEST(test_a_retry_and_an_older_cluster_change_nothing) {
     struct catalog *catalog = founded(CLUSTER_VERSION_EPOCHS - 1);
     uint64_t digest = catalog_digest(catalog);
     assert_int_equal(try_add(catalog, (struct catalog_add_epoch){1, 1000, 0}),
@@ -104,8 +97,7 @@ static void test_a_retry_and_an_older_cluster_change_nothing(void **state) {
     catalog_destroy(catalog);
 }
 
-static void test_a_forgotten_epoch_is_not_refused(void **state) {
-    (void)state;
+TEST(test_a_forgotten_epoch_is_not_refused) {
     struct catalog *catalog = founded(CLUSTER_VERSION_EPOCHS);
     struct catalog *follower = catalog_create();
     const uint64_t first = add(catalog, (struct catalog_add_epoch){1, 1000, 0});
@@ -121,8 +113,7 @@ static void test_a_forgotten_epoch_is_not_refused(void **state) {
     catalog_destroy(catalog);
 }
 
-static void test_an_unsafe_recovery_accepts_the_epochs_that_it_lost(void **state) {
-    (void)state;
+TEST(test_an_unsafe_recovery_accepts_the_epochs_that_it_lost) {
     struct catalog *catalog = founded(CLUSTER_VERSION_EPOCHS);
     (void)add(catalog, (struct catalog_add_epoch){1, 1000, 0});
     struct catalog *survivor = catalog_copy(catalog);
@@ -145,8 +136,7 @@ static struct catalog_machine *boot(struct catalog *catalog, struct engine *engi
     return machine;
 }
 
-static void test_a_replica_stores_its_epochs_and_hears_of_later_ones(void **state) {
-    (void)state;
+TEST(test_a_replica_stores_its_epochs_and_hears_of_later_ones) {
     struct engine *engine = sim_engine_create(&(struct sim_engine_options){0, false});
     struct catalog *leader = founded(CLUSTER_VERSION_EPOCHS);
     struct catalog_machine *machine = boot(leader, engine);
@@ -171,16 +161,4 @@ static void test_a_replica_stores_its_epochs_and_hears_of_later_ones(void **stat
     catalog_destroy(replica);
     catalog_destroy(leader);
     engine_close(engine);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_copy_is_behind_until_it_forks),
-        cmocka_unit_test(test_histories_differ_also_with_a_clock_that_is_behind),
-        cmocka_unit_test(test_a_retry_and_an_older_cluster_change_nothing),
-        cmocka_unit_test(test_a_forgotten_epoch_is_not_refused),
-        cmocka_unit_test(test_an_unsafe_recovery_accepts_the_epochs_that_it_lost),
-        cmocka_unit_test(test_a_replica_stores_its_epochs_and_hears_of_later_ones),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

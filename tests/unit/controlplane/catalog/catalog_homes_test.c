@@ -6,16 +6,12 @@
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { EU = SHARD_HOME_TAG << 24 | 1 << 4, US, THIRD };
 
@@ -119,8 +115,9 @@ static int teardown(void **state) {
     return 0;
 }
 
-static void test_homes_stay_in_their_regions(void **state) {
-    (void)state;
+TEST_FIXTURE(setup, teardown);
+
+TEST(test_homes_stay_in_their_regions) {
     assert_int_equal(set_homes("eu,us,ap"), STATUS_OK);
     assert_int_equal(catalog_shard_count(catalog), 1 + 3 * 2);
     for (uint32_t i = 1; i < catalog_shard_count(catalog); i++) {
@@ -140,8 +137,7 @@ static void test_homes_stay_in_their_regions(void **state) {
     assert_int_equal(ALTER(EU, .sets = CATALOG_POLICY_ALLOWED), STATUS_INVALID_ARGUMENT);
 }
 
-static void test_a_creation_is_all_or_nothing(void **state) {
-    (void)state;
+TEST(test_a_creation_is_all_or_nothing) {
     assert_int_equal(create("x", "eu,mars"), STATUS_FAILED_PRECONDITION);
     assert_int_equal(create("x", "eu,eu"), STATUS_INVALID_ARGUMENT);
     assert_int_equal(create("x", "eu,u\"s"), STATUS_INVALID_ARGUMENT);
@@ -155,8 +151,7 @@ static void test_a_creation_is_all_or_nothing(void **state) {
     catalog_destroy(old);
 }
 
-static void test_base_names_are_unique_and_leave_room(void **state) {
-    (void)state;
+TEST(test_base_names_are_unique_and_leave_room) {
     assert_int_equal(create("carts", ""), STATUS_ALREADY_EXISTS);
     assert_int_equal(create("carts", "ap"), STATUS_ALREADY_EXISTS);
     assert_int_equal(create("carts-2", ""), STATUS_OK);  // sorts between carts and carts@eu
@@ -174,8 +169,7 @@ static void test_base_names_are_unique_and_leave_room(void **state) {
     assert_int_equal(create("carts", "us,eu"), STATUS_OK);
 }
 
-static void test_a_full_name_is_never_reused(void **state) {
-    (void)state;
+TEST(test_a_full_name_is_never_reused) {
     struct catalog_alter_keyspace longest = {EU, .sets = CATALOG_ALTER_NAME};
     memset(longest.name, 'n', CATALOG_KEYSPACE_NAME_SIZE_MAX - strlen("@us"));
     assert_int_equal(alter(longest), STATUS_OK);
@@ -188,8 +182,7 @@ static void test_a_full_name_is_never_reused(void **state) {
     assert_int_equal(alter(longest), STATUS_INVALID_ARGUMENT);
 }
 
-static void test_homes_share_all_but_their_placement(void **state) {
-    (void)state;
+TEST(test_homes_share_all_but_their_placement) {
     assert_int_equal(create_topic(), STATUS_OK);
     assert_int_equal(
         ALTER(US, CATALOG_ALTER_NAME | CATALOG_ALTER_RETENTION, .retention_ms = 77, .name = "bags"),
@@ -214,8 +207,7 @@ static void test_homes_share_all_but_their_placement(void **state) {
     assert_int_equal(catalog_homes(catalog, EU).count, 3);
 }
 
-static void test_grants_outlive_the_first_home(void **state) {
-    (void)state;
+TEST(test_grants_outlive_the_first_home) {
     catalog_access_change_encode(
         fresh(), &(struct catalog_access_change){
                      CATALOG_GRANT_ADD, 1,
@@ -230,8 +222,7 @@ static void test_grants_outlive_the_first_home(void **state) {
     assert_int_equal(catalog_shard_count(catalog), 1);
 }
 
-static void test_home_numbers_are_never_reused(void **state) {
-    (void)state;
+TEST(test_home_numbers_are_never_reused) {
     assert_int_equal(set_homes(""), STATUS_FAILED_PRECONDITION);
     assert_int_equal(set_homes("ap"), STATUS_FAILED_PRECONDITION);
     for (uint32_t number = 2; number < SHARD_HOME_NUMBERS; number++) {
@@ -250,8 +241,7 @@ static void test_home_numbers_are_never_reused(void **state) {
     assert_int_equal(apply(), STATUS_NOT_FOUND);
 }
 
-static void test_a_canceled_removal_never_applies(void **state) {
-    (void)state;
+TEST(test_a_canceled_removal_never_applies) {
     const uint64_t sealed = held(US)->version;
     assert_int_equal(set_homes_at(sealed, "eu,us"), STATUS_OK);
     const uint64_t reopened = held(US)->version;
@@ -272,8 +262,7 @@ static bool is_swept(uint32_t id) {
     return false;
 }
 
-static void test_only_assigned_ids_are_erased(void **state) {
-    (void)state;
+TEST(test_only_assigned_ids_are_erased) {
     assert_int_equal(create("plain", ""), STATUS_OK);
     assert_int_equal(create("gone", "eu,us"), STATUS_OK);
     assert_int_equal(retire(CATALOG_RETIRE_DELETE, shard_home_keyspace(3, 0)), STATUS_OK);
@@ -290,8 +279,7 @@ static void test_only_assigned_ids_are_erased(void **state) {
     }
 }
 
-static void test_a_new_home_stops_a_topic_deletion(void **state) {
-    (void)state;
+TEST(test_a_new_home_stops_a_topic_deletion) {
     assert_int_equal(create_topic(), STATUS_OK);
     assert_int_equal(set_homes("eu,us,ap"), STATUS_OK);
     assert_int_equal(delete_topic(US, CATALOG_TOPIC_CLOSE), STATUS_OK);
@@ -303,8 +291,7 @@ static void test_a_new_home_stops_a_topic_deletion(void **state) {
 static const struct shard_recovery RECOVERY = {{1}, 1,     SHARD_RECOVERY_LEAP + 1, 4, 17,
                                                {5}, "ada", .reason = "fire"};
 
-static void test_a_recovered_home_stays_alone(void **state) {
-    (void)state;
+TEST(test_a_recovered_home_stays_alone) {
     const struct catalog_recover order = {
         {CATALOG_FIRST_DATA_SHARD}, 1, 1, {2, {{2}, {3}}}, RECOVERY};
     catalog_recover_encode(fresh(), &order);
@@ -315,8 +302,7 @@ static void test_a_recovered_home_stays_alone(void **state) {
     assert_int_equal(set_homes("eu,us"), STATUS_FAILED_PRECONDITION);
 }
 
-static void test_a_rebuild_detaches_all_homes(void **state) {
-    (void)state;
+TEST(test_a_rebuild_detaches_all_homes) {
     struct shard_map *kept = shard_map_create();
     catalog_rebuild_keep(kept, catalog_shard_at(catalog, 1), &RECOVERY);
     catalog_rebuild_encode(fresh(), &(struct catalog_rebuild){1, 1000, .recovery = RECOVERY}, kept);
@@ -353,8 +339,7 @@ static enum status erase(uint32_t id) {
     return apply();
 }
 
-static void test_one_home_is_always_open(void **state) {
-    (void)state;
+TEST(test_one_home_is_always_open) {
     upgrade();
     assert_int_equal(set_homes("eu,ap,a"), STATUS_OK);
     assert_int_equal(held(EU)->home_state, CATALOG_HOME_OPEN);
@@ -370,8 +355,7 @@ static void test_one_home_is_always_open(void **state) {
     assert_int_equal(held(THIRD + 2)->home_state, CATALOG_HOME_INITIALIZING);
 }
 
-static void test_a_removed_home_is_kept_apart(void **state) {
-    (void)state;
+TEST(test_a_removed_home_is_kept_apart) {
     upgrade();
     assert_int_equal(set_homes("us"), STATUS_OK);
     assert_null(catalog_keyspace_or_home(catalog, SLICE_LITERAL("carts@eu")));
@@ -404,8 +388,7 @@ static uint32_t owned_by(uint32_t id) {
     return catalog_homes(catalog, id).inherited[number] ^ 1U << number;
 }
 
-static void test_stock_rights_have_one_owner(void **state) {
-    (void)state;
+TEST(test_stock_rights_have_one_owner) {
     assert_int_equal(set_homes("eu,us,ap,a"), STATUS_OK);
     assert_int_equal(set_homes("eu,us,ap"), STATUS_OK);  // erased, as in release 0.3
     assert_int_equal(CHANGE("eu,us,ap", .frozen_heir = US), STATUS_FAILED_PRECONDITION);
@@ -428,8 +411,7 @@ static void test_stock_rights_have_one_owner(void **state) {
 }
 
 // Regression: a restored home could not be named heir even when its own rights were frozen again.
-static void test_a_restored_home_inherits_from_its_heir(void **state) {
-    (void)state;
+TEST(test_a_restored_home_inherits_from_its_heir) {
     upgrade();
     assert_int_equal(CHANGE("us", .frozen_heir = US), STATUS_OK);
     assert_int_equal(CHANGE("us", .restored = EU), STATUS_OK);
@@ -438,37 +420,11 @@ static void test_a_restored_home_inherits_from_its_heir(void **state) {
 }
 
 // Regression: a home that was added and removed during the count went unnoticed.
-static void test_a_removed_new_home_stops_a_topic_deletion(void **state) {
-    (void)state;
+TEST(test_a_removed_new_home_stops_a_topic_deletion) {
     upgrade();
     assert_int_equal(create_topic(), STATUS_OK);
     assert_int_equal(set_homes("eu,us,ap"), STATUS_OK);
     assert_int_equal(set_homes("eu,us"), STATUS_OK);
     assert_int_equal(delete_topic(US, CATALOG_TOPIC_CLOSE), STATUS_OK);
     assert_int_equal(delete_topic(US, CATALOG_TOPIC_FINISH), STATUS_FAILED_PRECONDITION);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_homes_stay_in_their_regions, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_creation_is_all_or_nothing, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_base_names_are_unique_and_leave_room, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_full_name_is_never_reused, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_homes_share_all_but_their_placement, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_grants_outlive_the_first_home, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_home_numbers_are_never_reused, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_canceled_removal_never_applies, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_only_assigned_ids_are_erased, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_new_home_stops_a_topic_deletion, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_removed_new_home_stops_a_topic_deletion, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_recovered_home_stays_alone, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_rebuild_detaches_all_homes, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_one_home_is_always_open, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_removed_home_is_kept_apart, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_stock_rights_have_one_owner, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_restored_home_inherits_from_its_heir, setup,
-                                        teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,15 +2,11 @@
 // What identifies a host, and how the `host` setting is registered and replicated.
 #include "controlplane/catalog/catalog_host.h"
 
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 static enum status add(struct catalog *catalog, uint64_t incarnation, const char *address,
                        const char *host) {
@@ -26,8 +22,7 @@ static void assert_hosts(const struct catalog *catalog, const uint8_t *wanted) {
     assert_memory_equal(hosts, wanted, catalog_node_count(catalog));
 }
 
-static void test_a_host_is_an_address_without_its_port(void **state) {
-    (void)state;
+TEST(test_a_host_is_an_address_without_its_port) {
     struct catalog *catalog = kit_cluster(0);
     assert_int_equal(add(catalog, 1, "[fd00::1]:7400", ""), STATUS_OK);
     assert_int_equal(add(catalog, 2, "[fd00::2]:7400", ""), STATUS_OK);
@@ -36,8 +31,7 @@ static void test_a_host_is_an_address_without_its_port(void **state) {
     catalog_destroy(catalog);
 }
 
-static void test_on_one_machine_each_address_is_a_host(void **state) {
-    (void)state;
+TEST(test_on_one_machine_each_address_is_a_host) {
     struct catalog *catalog = kit_cluster(0);
     assert_int_equal(add(catalog, 1, "127.0.0.1:7400", ""), STATUS_OK);
     assert_int_equal(add(catalog, 2, "localhost:7410", ""), STATUS_OK);
@@ -49,8 +43,7 @@ static void test_on_one_machine_each_address_is_a_host(void **state) {
     catalog_destroy(catalog);
 }
 
-static void test_the_setting_overrides_the_address_and_follows_a_move(void **state) {
-    (void)state;
+TEST(test_the_setting_overrides_the_address_and_follows_a_move) {
     struct catalog *catalog = kit_cluster(0);
     assert_int_equal(add(catalog, 1, "pod-0:7400", "worker1"), STATUS_FAILED_PRECONDITION);
     assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_HOST_DOMAINS, 0).status, STATUS_OK);
@@ -72,13 +65,4 @@ static void test_the_setting_overrides_the_address_and_follows_a_move(void **sta
     buf_deinit(&delta);
     catalog_destroy(copy);
     catalog_destroy(catalog);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_host_is_an_address_without_its_port),
-        cmocka_unit_test(test_on_one_machine_each_address_is_a_host),
-        cmocka_unit_test(test_the_setting_overrides_the_address_and_follows_a_move),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,15 +2,11 @@
 #include "controlplane/catalog/catalog_jobs.h"
 
 #include "controlplane/catalog/catalog_orders.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 // The spec names the keyspace "k", and has the step as its kind.
 static enum status change(struct catalog *catalog, enum catalog_job_step step, const char *name,
@@ -37,8 +33,7 @@ static void catch_up(struct catalog *copy, const struct catalog *catalog) {
     buf_deinit(&delta);
 }
 
-static void test_jobs_are_gated_and_bounded(void **state) {
-    (void)state;
+TEST(test_jobs_are_gated_and_bounded) {
     struct catalog *catalog = kit_cluster(1);
     assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_12, 1).status, STATUS_OK);
     assert_int_equal(change(catalog, CATALOG_JOB_CREATE, "a", 0), STATUS_FAILED_PRECONDITION);
@@ -56,8 +51,7 @@ static void test_jobs_are_gated_and_bounded(void **state) {
 }
 
 // A delayed command must not reach a newer job of the same name.
-static void test_jobs_change_by_id_and_follow_deltas(void **state) {
-    (void)state;
+TEST(test_jobs_change_by_id_and_follow_deltas) {
     struct catalog *catalog = kit_cluster(1);
     struct catalog *copy = catalog_create();
     assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_JOBS, 1).status, STATUS_OK);
@@ -103,8 +97,7 @@ static uint32_t binding_in(struct catalog *copy, const struct catalog *catalog, 
     return catalog_job(copy, job)->keyspace;
 }
 
-static void test_jobs_are_bound_at_the_upgrade_and_move_only_on_a_swap(void **state) {
-    (void)state;
+TEST(test_jobs_are_bound_at_the_upgrade_and_move_only_on_a_swap) {
     struct catalog *catalog = kit_cluster(3);
     struct catalog *copy = catalog_create();
     assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_JOBS, 3).status, STATUS_OK);
@@ -133,13 +126,4 @@ static void test_jobs_are_bound_at_the_upgrade_and_move_only_on_a_swap(void **st
     assert_int_equal(binding_in(copy, catalog, "b"), stranger);
     catalog_destroy(catalog);
     catalog_destroy(copy);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_jobs_are_gated_and_bounded),
-        cmocka_unit_test(test_jobs_change_by_id_and_follow_deltas),
-        cmocka_unit_test(test_jobs_are_bound_at_the_upgrade_and_move_only_on_a_swap),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,15 +2,12 @@
 // Where the shards of a new keyspace go, given a policy or unfit nodes.
 #include "controlplane/catalog/catalog_orders.h"
 #include "dataplane/base/cluster_version.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 enum { NODES = 5, SHARDS = 10 };
 
@@ -50,8 +47,7 @@ static void assert_placed(const struct catalog_create_keyspace *command, uint32_
     catalog_destroy(catalog);
 }
 
-static void test_new_shards_meet_their_policy(void **state) {
-    (void)state;
+TEST(test_new_shards_meet_their_policy) {
     struct catalog_create_keyspace command = {
         "t", .shard_count = SHARDS, .policy = {.voters = 3, .allowed = "b,d,e", .leaders = "e,b"}};
     assert_placed(&command, 0x01011, 0x00001);
@@ -60,8 +56,7 @@ static void test_new_shards_meet_their_policy(void **state) {
     assert_placed(&command, 0x00100, 0x00100);
 }
 
-static void test_unfit_nodes_are_the_last_resort(void **state) {
-    (void)state;
+TEST(test_unfit_nodes_are_the_last_resort) {
     struct catalog_create_keyspace command = {"t", .shard_count = SHARDS, .unfit_count = 2,
                                               .unfit = {{1}, {4}}};
     assert_placed(&command, 0x01101, 0x01101);
@@ -71,8 +66,7 @@ static void test_unfit_nodes_are_the_last_resort(void **state) {
 
 // Regression: two lost nodes became the majority, so the shard could neither serve nor be repaired
 // (v12-swaps seed 921637).
-static void test_leaving_nodes_give_a_new_shard_its_quorum(void **state) {
-    (void)state;
+TEST(test_leaving_nodes_give_a_new_shard_its_quorum) {
     static const struct {
         uint32_t version;
         uint32_t unfit_count;
@@ -105,8 +99,7 @@ static void test_leaving_nodes_give_a_new_shard_its_quorum(void **state) {
     }
 }
 
-static void test_a_refused_creation_changes_nothing(void **state) {
-    (void)state;
+TEST(test_a_refused_creation_changes_nothing) {
     static const struct {
         uint32_t version;
         struct catalog_create_keyspace command;
@@ -123,14 +116,4 @@ static void test_a_refused_creation_changes_nothing(void **state) {
         assert_int_equal(catalog_version(catalog), before);
         catalog_destroy(catalog);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_new_shards_meet_their_policy),
-        cmocka_unit_test(test_unfit_nodes_are_the_last_resort),
-        cmocka_unit_test(test_leaving_nodes_give_a_new_shard_its_quorum),
-        cmocka_unit_test(test_a_refused_creation_changes_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

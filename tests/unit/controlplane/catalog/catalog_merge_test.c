@@ -5,15 +5,11 @@
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 #define KEY(text)     SLICE_LITERAL("\0\0\0\1" text)
 #define END           SLICE_LITERAL("\0\0\0\2")
@@ -84,6 +80,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static const struct shard_descriptor *shard(uint64_t id) {
     return catalog_shard(catalog, ID(id));
 }
@@ -149,8 +147,7 @@ static void assert_survives_restart_and_snapshot(void) {
     assert_int_equal(catalog_digest(catalog), digest);
 }
 
-static void test_a_plan_needs_two_idle_neighbors(void **state) {
-    (void)state;
+TEST(test_a_plan_needs_two_idle_neighbors) {
     REFUSED(plan(1, 1));
     REFUSED(plan(16, 1));
     REFUSED(plan(20, 1));
@@ -168,8 +165,7 @@ static void test_a_plan_needs_two_idle_neighbors(void **state) {
     REFUSED(plan(17, 1));
 }
 
-static void test_merges_need_their_cluster_version(void **state) {
-    (void)state;
+TEST(test_merges_need_their_cluster_version) {
     struct catalog *old = kit_cluster(1);
     const struct catalog_create_keyspace keyspace = kit_keyspace("some", 2);
     OK(kit_create(old, &keyspace).status);
@@ -181,8 +177,7 @@ static void test_merges_need_their_cluster_version(void **state) {
     catalog_destroy(old);
 }
 
-static void test_only_a_planned_merge_can_be_canceled(void **state) {
-    (void)state;
+TEST(test_only_a_planned_merge_can_be_canceled) {
     OK(plan(17, 1));
     OK(cancel(17));
     assert_int_equal(shard(17)->merge, SHARD_MERGE_NONE);
@@ -195,8 +190,7 @@ static void test_only_a_planned_merge_can_be_canceled(void **state) {
     assert_int_equal(shard(18)->merge, SHARD_MERGE_PLANNED);
 }
 
-static void test_reports_apply_once_and_in_order(void **state) {
-    (void)state;
+TEST(test_reports_apply_once_and_in_order) {
     REFUSED(merge(16, 3, KEY("n")));
     REFUSED(merge(16, 2, KEY("t")));
     REFUSED(merge(19, 2, SLICE_LITERAL("\0\0\0\3")));
@@ -219,8 +213,7 @@ static void test_reports_apply_once_and_in_order(void **state) {
     assert_null(shard_map_by_id(map, ID(21)));
 }
 
-static void test_founding_shards_stay_until_erased(void **state) {
-    (void)state;
+TEST(test_founding_shards_stay_until_erased) {
     OK(merge(17, 2, KEY("t")));
     OK(merge(16, 3, KEY("t")));
     uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
@@ -237,8 +230,7 @@ static void test_founding_shards_stay_until_erased(void **state) {
     assert_int_equal(catalog_erased_shard_at(catalog, 1).v, 18);
 }
 
-static void test_neighbors_ignore_a_routing_map_that_is_ahead(void **state) {
-    (void)state;
+TEST(test_neighbors_ignore_a_routing_map_that_is_ahead) {
     struct shard_descriptor merged = *shard(16);
     merged.end = shard(17)->end;
     merged.epoch = 2;
@@ -250,8 +242,7 @@ static void test_neighbors_ignore_a_routing_map_that_is_ahead(void **state) {
     assert_null(catalog_right_neighbor(catalog, shard(19)));
 }
 
-static void test_a_merged_shard_inherits_the_recovery_time(void **state) {
-    (void)state;
+TEST(test_a_merged_shard_inherits_the_recovery_time) {
     struct shard_recovery recovery = {{1}, 1, 100, .since = {77}};
     catalog_recover_encode(writer(),
                            &(struct catalog_recover){
@@ -271,8 +262,7 @@ static void test_a_merged_shard_inherits_the_recovery_time(void **state) {
     assert_false(shard_recovery_is_pending(shard(16), &recovery));
 }
 
-static void test_copies_agree_however_many_merges_they_miss(void **state) {
-    (void)state;
+TEST(test_copies_agree_however_many_merges_they_miss) {
     struct catalog *near = catalog_create();
     struct catalog *far = catalog_create();
     OK(merge(16, 2, KEY("n")));
@@ -295,19 +285,4 @@ static void test_copies_agree_however_many_merges_they_miss(void **state) {
     follow(near);
     catalog_destroy(near);
     catalog_destroy(far);
-}
-
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_plan_needs_two_idle_neighbors),
-        TEST(test_merges_need_their_cluster_version),
-        TEST(test_only_a_planned_merge_can_be_canceled),
-        TEST(test_reports_apply_once_and_in_order),
-        TEST(test_founding_shards_stay_until_erased),
-        TEST(test_neighbors_ignore_a_routing_map_that_is_ahead),
-        TEST(test_a_merged_shard_inherits_the_recovery_time),
-        TEST(test_copies_agree_however_many_merges_they_miss),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,16 +5,13 @@
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_slot.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 static struct catalog *catalog;
 static struct catalog *follower;
@@ -58,6 +55,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static void upgrade(void) {
     assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_12, catalog_node_next(catalog) - 1).status,
                      STATUS_OK);
@@ -73,8 +72,7 @@ static uint32_t create(const char *name, uint8_t tag) {
     return (uint32_t)answer.id;
 }
 
-static void test_modes_have_preconditions(void **state) {
-    (void)state;
+TEST(test_modes_have_preconditions) {
     struct catalog_create_keyspace command = {"t", .shard_count = 1, .mode = SHARD_RECORD_TAG};
     assert_non_null(strstr(kit_create(catalog, &command).detail, "cluster upgrade"));
     upgrade();
@@ -100,8 +98,7 @@ static enum status replace(uint32_t old, uint32_t fresh) {
     return APPLY(catalog_alter_keyspace_encode, &alter);
 }
 
-static void test_a_name_never_loses_its_mode(void **state) {
-    (void)state;
+TEST(test_a_name_never_loses_its_mode) {
     upgrade();
     const uint32_t records = create("r", SHARD_RECORD_TAG);
     const uint32_t strict = create("s", SHARD_STRICT_TAG);
@@ -131,8 +128,7 @@ static void erase(uint32_t id) {
     assert_int_equal(APPLY(catalog_retire_encode, &command), STATUS_OK);
 }
 
-static void test_exactly_the_erased_ids_are_swept(void **state) {
-    (void)state;
+TEST(test_exactly_the_erased_ids_are_swept) {
     enum { COUNT = 12 };
     static const uint8_t tags[] = {SHARD_RECORD_TAG, 0, SHARD_HOME_TAG, SHARD_STRICT_TAG};
     uint32_t ids[COUNT];
@@ -186,8 +182,7 @@ static void assert_all_slots_used(void) {
     assert_int_equal(used, UINT64_MAX);
 }
 
-static void test_a_node_takes_a_free_slot_and_keeps_it(void **state) {
-    (void)state;
+TEST(test_a_node_takes_a_free_slot_and_keeps_it) {
     upgrade();
     replace_node_9_of_64();
     assert_all_slots_used();
@@ -213,8 +208,7 @@ static void test_a_node_takes_a_free_slot_and_keeps_it(void **state) {
     assert_int_equal(slot_of(order.first_new_node), 10);
 }
 
-static void test_an_upgrade_separates_the_slots(void **state) {
-    (void)state;
+TEST(test_an_upgrade_separates_the_slots) {
     replace_node_9_of_64();
     assert_int_equal(slot_of(1), UINT32_MAX);
     assert_int_equal(catalog_node(catalog, (struct node_id){65})->slot_shift, 0);
@@ -222,8 +216,7 @@ static void test_an_upgrade_separates_the_slots(void **state) {
     assert_all_slots_used();
 }
 
-static void test_service_addresses_follow_the_registration(void **state) {
-    (void)state;
+TEST(test_service_addresses_follow_the_registration) {
     static const char *const addresses[] = {"a:1", "b:2", ""};
     struct catalog_register_node command = kit_node(1, 1);
     (void)snprintf(command.node.services[1], CATALOG_ADDRESS_SIZE_MAX, "a:1");
@@ -237,18 +230,4 @@ static void test_service_addresses_follow_the_registration(void **state) {
     }
     command.node.services[0][0] = 'a';
     assert_int_equal(kit_register(catalog, &command).status, STATUS_INVALID_ARGUMENT);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_modes_have_preconditions, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_name_never_loses_its_mode, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_exactly_the_erased_ids_are_swept, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_node_takes_a_free_slot_and_keeps_it, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_an_upgrade_separates_the_slots, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_service_addresses_follow_the_registration, setup,
-                                        teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

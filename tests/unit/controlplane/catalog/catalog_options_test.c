@@ -1,12 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The provenance setting and the limits of keyspaces.
 #include "controlplane/catalog/catalog_orders.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
 
 enum { MIB = 1 << 20 };
 
@@ -29,6 +25,8 @@ static int teardown(void **state) {
     buf_deinit(&encoded);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static void upgrade(void) {
     assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_12, 1).status, STATUS_OK);
@@ -63,8 +61,7 @@ static void expect(const char *name, struct shard_options wanted) {
     assert_int_equal(found.manual_compaction, wanted.manual_compaction);
 }
 
-static void test_options_need_the_version_and_valid_values(void **state) {
-    (void)state;
+TEST(test_options_need_the_version_and_valid_values) {
     assert_int_equal(create("t", ALL).status, STATUS_FAILED_PRECONDITION);
     assert_int_equal(create("t", (struct shard_options){0}).status, STATUS_OK);
     assert_int_equal(ALTER(1, .sets = CATALOG_ALTER_MAX_OPS | CATALOG_ALTER_TTL),
@@ -77,8 +74,7 @@ static void test_options_need_the_version_and_valid_values(void **state) {
     expect("t", (struct shard_options){0});
 }
 
-static void test_each_option_changes_alone(void **state) {
-    (void)state;
+TEST(test_each_option_changes_alone) {
     upgrade();
     struct catalog_create_keyspace command = kit_keyspace("t", 1);
     command.options = ALL;
@@ -96,8 +92,7 @@ static void test_each_option_changes_alone(void **state) {
     expect("u", (struct shard_options){0});
 }
 
-static void test_a_replacement_inherits_the_options_that_it_lacks(void **state) {
-    (void)state;
+TEST(test_a_replacement_inherits_the_options_that_it_lacks) {
     upgrade();
     assert_int_equal(create("t", ALL).status, STATUS_OK);
     assert_int_equal(create("u", (struct shard_options){.max_ops = 7}).status, STATUS_OK);
@@ -107,8 +102,7 @@ static void test_a_replacement_inherits_the_options_that_it_lacks(void **state) 
     expect("t", (struct shard_options){true, MIB, 7, 0, false});
 }
 
-static void test_manual_compaction_needs_the_version_and_records(void **state) {
-    (void)state;
+TEST(test_manual_compaction_needs_the_version_and_records) {
     upgrade();
     const struct shard_options manual = {.manual_compaction = true};
     struct catalog_create_keyspace command = kit_keyspace("t", 1);
@@ -121,17 +115,4 @@ static void test_manual_compaction_needs_the_version_and_records(void **state) {
     assert_int_equal(ALTER(id, CATALOG_ALTER_COMPACTION, .options = manual), STATUS_OK);
     expect("t", manual);
     assert_int_equal(create("u", manual).status, STATUS_INVALID_ARGUMENT);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_options_need_the_version_and_valid_values, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_each_option_changes_alone, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_replacement_inherits_the_options_that_it_lacks,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_manual_compaction_needs_the_version_and_records, setup,
-                                        teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

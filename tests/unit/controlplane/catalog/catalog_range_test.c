@@ -3,14 +3,11 @@
 #include "controlplane/catalog/catalog_range.h"
 
 #include "dataplane/base/mark.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 #define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
 
@@ -35,6 +32,8 @@ static int teardown(void **state) {
     buf_deinit(&bytes);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static struct codec_writer writer(void) {
     struct codec_writer w;
@@ -64,8 +63,7 @@ static void begin_with_ids(void) {
     assert_int_equal(take_id().id, 19);
 }
 
-static void test_reports_count_once_and_in_their_order(void **state) {
-    (void)state;
+TEST(test_reports_count_once_and_in_their_order) {
     begin_with_ids();
     assert_int_equal(report(20, KEY("m"), 2), STATUS_FAILED_PRECONDITION);
     assert_int_equal(report(19, KEY("t"), 3), STATUS_FAILED_PRECONDITION);
@@ -85,8 +83,7 @@ static void test_reports_count_once_and_in_their_order(void **state) {
     }
 }
 
-static void test_a_copy_knows_the_first_ranges(void **state) {
-    (void)state;
+TEST(test_a_copy_knows_the_first_ranges) {
     begin_with_ids();
     assert_int_equal(report(18, KEY("\xc0"), 2), STATUS_OK);
     const uint64_t between = catalog_version(catalog);
@@ -110,8 +107,7 @@ static void test_a_copy_knows_the_first_ranges(void **state) {
     catalog_destroy(copy);
 }
 
-static void test_a_copy_knows_which_keyspaces_were_restored(void **state) {
-    (void)state;
+TEST(test_a_copy_knows_which_keyspaces_were_restored) {
     const struct catalog_create_keyspace early = kit_keyspace("restoring-a-01234567", 2);
     const struct catalog_create_keyspace late = kit_keyspace("restoring-b-01234567", 2);
     assert_int_equal(kit_create(catalog, &early).id, 2);
@@ -124,14 +120,4 @@ static void test_a_copy_knows_which_keyspaces_were_restored(void **state) {
     assert_false(catalog_keyspace_by_id(copy, 2)->restored);  // older nodes reject the flag
     assert_true(catalog_keyspace_by_id(copy, 3)->restored);
     catalog_destroy(copy);
-}
-
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_reports_count_once_and_in_their_order),
-        TEST(test_a_copy_knows_the_first_ranges),
-        TEST(test_a_copy_knows_which_keyspaces_were_restored),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

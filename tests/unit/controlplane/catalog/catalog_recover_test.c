@@ -3,14 +3,10 @@
 #include "controlplane/catalog/catalog_recover.h"
 
 #include "controlplane/catalog/catalog_removal.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { SHARD = CATALOG_FIRST_DATA_SHARD, EPOCH = SHARD_RECOVERY_LEAP + 1 };
 
@@ -44,6 +40,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static enum status send(struct catalog_recover command) {
     struct buf bytes;
     struct codec_writer w;
@@ -56,8 +54,7 @@ static enum status send(struct catalog_recover command) {
 }
 
 // Goal: an order that cannot be right changes nothing.
-static void test_recover_is_guarded(void **state) {
-    (void)state;
+TEST(test_recover_is_guarded) {
     const uint64_t digest = catalog_digest(catalog);
     struct catalog_recover wrong[] = {order, order, order, order, order};
     wrong[0].config_epoch++;
@@ -74,8 +71,7 @@ static void test_recover_is_guarded(void **state) {
 }
 
 // Goal: only the survivor's report ends the order; fence and record stay, and reach followers.
-static void test_recover_fences_and_waits_for_the_survivor(void **state) {
-    (void)state;
+TEST(test_recover_fences_and_waits_for_the_survivor) {
     struct shard_recovery record;
     assert_int_equal(send(order), STATUS_OK);
     assert_true(shard_recovery_is_pending(shard(), &record));
@@ -108,13 +104,4 @@ static void test_recover_fences_and_waits_for_the_survivor(void **state) {
     assert_int_equal(record.last_index, 17);
     buf_deinit(&delta);
     catalog_destroy(follower);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_recover_is_guarded, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_recover_fences_and_waits_for_the_survivor, setup,
-                                        teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,16 +6,13 @@
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 #include "txn/command/command_expiry.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 static struct catalog *catalog;
 static struct buf bytes;
@@ -58,6 +55,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static struct catalog_retire command_for(enum catalog_retire_step step, uint32_t id,
                                          const char *name) {
     const struct catalog_keyspace *keyspace = catalog_keyspace_by_id(catalog, id);
@@ -79,8 +78,7 @@ static enum status retire(enum catalog_retire_step step, uint32_t id, const char
 }
 
 // Goal: a deleted keyspace gives its name up, keeps its shards, and comes back under a free name.
-static void test_delete_and_restore(void **state) {
-    (void)state;
+TEST(test_delete_and_restore) {
     assert_int_equal(retire(CATALOG_RETIRE_ERASE, 1, ""), STATUS_FAILED_PRECONDITION);
     assert_int_equal(retire(CATALOG_RETIRE_DELETE, 1, ""), STATUS_OK);
     assert_null(catalog_keyspace_by_name(catalog, SLICE_LITERAL("some")));
@@ -95,8 +93,7 @@ static void test_delete_and_restore(void **state) {
 }
 
 // Goal: a step that comes again changes nothing, and one that comes late is refused.
-static void test_late_steps_are_refused(void **state) {
-    (void)state;
+TEST(test_late_steps_are_refused) {
     const struct catalog_retire first = command_for(CATALOG_RETIRE_DELETE, 1, "");
     assert_int_equal(send(&first), STATUS_OK);
     const uint64_t version = catalog_version(catalog);
@@ -114,8 +111,7 @@ static void test_late_steps_are_refused(void **state) {
 }
 
 // Goal: erased shards leave catalogue and map, free their room, and the newest are remembered.
-static void test_erase_frees_the_shards(void **state) {
-    (void)state;
+TEST(test_erase_frees_the_shards) {
     enum { SHARDS = CATALOG_KEYSPACE_SHARDS_MAX, ROUNDS = CATALOG_ERASED_SHARDS_MAX / SHARDS + 1 };
     for (uint32_t i = 0; i < ROUNDS; i++) {
         const uint32_t id = create("large", SHARDS);
@@ -133,8 +129,7 @@ static void test_erase_frees_the_shards(void **state) {
 }
 
 // Goal: nothing that a program of version 6 would not read is written in its cluster.
-static void test_version_6_removes_nothing(void **state) {
-    (void)state;
+TEST(test_version_6_removes_nothing) {
     catalog_destroy(catalog);
     begin(CLUSTER_VERSION_6);
     assert_int_equal(retire(CATALOG_RETIRE_DELETE, 1, ""), STATUS_FAILED_PRECONDITION);
@@ -156,8 +151,7 @@ static void come_and_go(uint64_t incarnation) {
 }
 
 // Goal: the place of a former node returns, its id does not.
-static void test_former_node_stays_out(void **state) {
-    (void)state;
+TEST(test_former_node_stays_out) {
     come_and_go(4);
     assert_false(catalog_node_is_removed(catalog, (struct node_id){4}));
     come_and_go(5);
@@ -184,8 +178,7 @@ static void begin_anew(uint32_t version) {
     begin(version);
 }
 
-static void test_a_keyspace_takes_the_place_of_another(void **state) {
-    (void)state;
+TEST(test_a_keyspace_takes_the_place_of_another) {
     assert_int_equal(rename_to(1, "other", false), STATUS_FAILED_PRECONDITION);
     assert_int_equal(catalog_keyspace_by_id(catalog, 1)->retention_ms, 0);
     begin_anew(CLUSTER_VERSION_8);
@@ -208,8 +201,7 @@ static enum status set_ttl(uint32_t id, uint64_t ttl_ms) {
     return kit_apply(catalog, buf_slice(&bytes)).status;
 }
 
-static void test_a_default_ttl_needs_version_10_and_reaches_followers(void **state) {
-    (void)state;
+TEST(test_a_default_ttl_needs_version_10_and_reaches_followers) {
     struct catalog_create_keyspace command = kit_keyspace("other", 2);
     command.ttl_ms = COMMAND_TTL_MS_MAX;
     begin_anew(CLUSTER_VERSION_9);
@@ -251,8 +243,7 @@ static void change_something(struct prng *prng, uint64_t turn) {
 
 // Goal: names change hands, and deltas are lost, late and repeated: a follower always holds what
 // the catalogue held at its version.
-static void test_followers_agree(void **state) {
-    (void)state;
+TEST(test_followers_agree) {
     enum { TURNS = 3000, KEPT = 8 };
     static uint64_t digests[3 * TURNS];
     struct bytes *deltas[KEPT] = {0};
@@ -301,8 +292,7 @@ static uint64_t named_at_after(uint64_t timestamp) {
     return named_at;
 }
 
-static void test_only_a_change_of_name_is_stamped_from_version_12_on(void **state) {
-    (void)state;
+TEST(test_only_a_change_of_name_is_stamped_from_version_12_on) {
     const struct catalog_alter_keyspace rename = {1, CATALOG_ALTER_NAME, .name = "new"};
     const struct catalog_alter_keyspace ttl = {1, CATALOG_ALTER_TTL, .ttl_ms = 1000};
     for (uint32_t version = CLUSTER_VERSION_11; version <= CLUSTER_VERSION_12; version++) {
@@ -320,20 +310,4 @@ static void test_only_a_change_of_name_is_stamped_from_version_12_on(void **stat
         catalog_retire_encode(&w, &deletion);
         assert_int_equal(named_at_after(30), stamps * 30);
     }
-}
-
-int main(void) {
-#define REMOVAL_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        REMOVAL_TEST(test_delete_and_restore),
-        REMOVAL_TEST(test_late_steps_are_refused),
-        REMOVAL_TEST(test_erase_frees_the_shards),
-        REMOVAL_TEST(test_version_6_removes_nothing),
-        REMOVAL_TEST(test_former_node_stays_out),
-        REMOVAL_TEST(test_followers_agree),
-        REMOVAL_TEST(test_only_a_change_of_name_is_stamped_from_version_12_on),
-        REMOVAL_TEST(test_a_keyspace_takes_the_place_of_another),
-        REMOVAL_TEST(test_a_default_ttl_needs_version_10_and_reaches_followers),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

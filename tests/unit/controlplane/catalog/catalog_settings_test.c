@@ -2,14 +2,11 @@
 // Settings: from which version on, their bounds, and that deltas carry them in any order.
 #include "controlplane/catalog/catalog_settings.h"
 
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 static enum status set(struct catalog *catalog, uint64_t splits, uint64_t size) {
     const struct catalog_set command = {
@@ -31,8 +28,7 @@ static void take_delta(const struct catalog *catalog, struct buf *out) {
     catalog_encode_delta(catalog, 0, &w);
 }
 
-static void test_catalog_settings_are_gated_and_taken_as_a_whole(void **state) {
-    (void)state;
+TEST(test_catalog_settings_are_gated_and_taken_as_a_whole) {
     struct catalog *catalog = kit_cluster(1);
     assert_int_equal(set(catalog, 0, 1), STATUS_FAILED_PRECONDITION);
     assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_6, 1).status, STATUS_OK);
@@ -48,8 +44,7 @@ static void test_catalog_settings_are_gated_and_taken_as_a_whole(void **state) {
     catalog_destroy(catalog);
 }
 
-static void test_catalog_settings_outlast_a_late_delta(void **state) {
-    (void)state;
+TEST(test_catalog_settings_outlast_a_late_delta) {
     struct catalog *catalog = kit_cluster(1);
     struct catalog *copy = catalog_create();
     struct buf early;
@@ -69,8 +64,7 @@ static void test_catalog_settings_outlast_a_late_delta(void **state) {
     catalog_destroy(catalog);
 }
 
-static void test_catalog_settings_accept_words_in_any_case(void **state) {
-    (void)state;
+TEST(test_catalog_settings_accept_words_in_any_case) {
     struct catalog_set set = {0};
     assert_int_equal(catalog_set_add(&set, "auth", "ON", NULL), STATUS_OK);
     assert_int_equal(catalog_set_add(&set, "detours", "Off", NULL), STATUS_OK);
@@ -79,8 +73,7 @@ static void test_catalog_settings_accept_words_in_any_case(void **state) {
     assert_int_equal(set.items[1].value, 0);
 }
 
-static void test_catalog_settings_refuse_wrong_text(void **state) {
-    (void)state;
+TEST(test_catalog_settings_refuse_wrong_text) {
     static const char *const wrong[][2] = {
         {"split", "on"},
         {"splits", "1"},
@@ -105,14 +98,4 @@ static void test_catalog_settings_refuse_wrong_text(void **state) {
     assert_int_equal(command.items[0].value, 512);
     assert_int_equal(catalog_set_add(&command, "placement.rest_ms", "2m", NULL), STATUS_OK);
     assert_int_equal(command.items[1].value, 120000);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_catalog_settings_are_gated_and_taken_as_a_whole),
-        cmocka_unit_test(test_catalog_settings_outlast_a_late_delta),
-        cmocka_unit_test(test_catalog_settings_accept_words_in_any_case),
-        cmocka_unit_test(test_catalog_settings_refuse_wrong_text),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

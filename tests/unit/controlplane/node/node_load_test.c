@@ -6,16 +6,13 @@
 #include "controlplane/node/node_split.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mark.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 #include "txn/heat/heat.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
 #define SECOND_NS UINT64_C(1000000000)
@@ -50,6 +47,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static uint32_t leader_of(uint64_t shard) {
     uint64_t term = 0;
     return replica_leader(fleet_replica(fleet, 1, shard), &term).v;
@@ -74,8 +73,7 @@ static struct slice expect_reason(const char *reason) {
     return hot[0].key;
 }
 
-static void test_node_load_splits_after_a_minute_and_transfers_the_right_half(void **state) {
-    (void)state;
+TEST(test_node_load_splits_after_a_minute_and_transfers_the_right_half) {
     assert_false(splits_within(58, 4));
     (void)expect_reason("observing");
     assert_true(splits_within(20, 4));
@@ -86,8 +84,7 @@ static void test_node_load_splits_after_a_minute_and_transfers_the_right_half(vo
     assert_int_not_equal(leader_of(RIGHT), leader_of(LEFT));
 }
 
-static void test_node_load_explains_why_a_shard_stays_whole(void **state) {
-    (void)state;
+TEST(test_node_load_explains_why_a_shard_stays_whole) {
     set(CATALOG_KEY_RANGES_BUSY_MS, UINT64_C(4) * SECOND);
     assert_false(splits_within(20, 1));
     assert_true(slice_equal(expect_reason("hot_key"), KEY("00000")));
@@ -118,8 +115,7 @@ static enum status split(struct slice key) {
 }
 
 // The right shard has not really ceded, so the merge never finishes.
-static void test_node_load_splits_no_shard_of_a_merging_pair(void **state) {
-    (void)state;
+TEST(test_node_load_splits_no_shard_of_a_merging_pair) {
     set(CATALOG_KEY_RANGES_BUSY_MS, UINT64_C(4) * SECOND);
     assert_int_equal(split(KEY("m")), STATUS_OK);
     struct codec_writer w = fleet_writer(fleet);
@@ -162,16 +158,14 @@ static uint32_t data_shards(void) {
     return catalog_shard_count(fleet_catalog(fleet, 1)) - 1;
 }
 
-static void test_node_load_keeps_transfers_on_one_shard(void **state) {
-    (void)state;
+TEST(test_node_load_keeps_transfers_on_one_shard) {
     set(CATALOG_KEY_RANGES_BUSY_MS, UINT64_C(4) * SECOND);
     transfer_for(30);
     assert_int_equal(data_shards(), 1);
     (void)expect_reason("spanning");
 }
 
-static void test_node_load_merges_a_harmful_split_back(void **state) {
-    (void)state;
+TEST(test_node_load_merges_a_harmful_split_back) {
     set(CATALOG_KEY_RANGES_BUSY_MS, UINT64_C(4) * SECOND);
     assert_true(splits_within(20, 4));
     transfer_for(30);
@@ -186,8 +180,7 @@ static struct operations_usage usage_at(uint32_t node) {
                                catalog_shard(fleet_catalog(fleet, node), (struct shard_id){LEFT}));
 }
 
-static void test_node_load_leads_manual_splits_together(void **state) {
-    (void)state;
+TEST(test_node_load_leads_manual_splits_together) {
     set(CATALOG_KEY_RANGES_BUSY_MS, UINT64_C(4) * SECOND);
     set(CATALOG_KEY_PLACEMENT_SETTLE_MS, 0);
     assert_int_equal(split(KEY("00002")), STATUS_OK);
@@ -208,8 +201,7 @@ static void test_node_load_leads_manual_splits_together(void **state) {
 }
 
 // The middle is at key 40. Three tenants have the keys from 0, 30 and 70.
-static void test_node_load_splits_by_size_between_tenants(void **state) {
-    (void)state;
+TEST(test_node_load_splits_by_size_between_tenants) {
     set(CATALOG_KEY_RANGES_BUSY_PERCENT, 100);
     set(CATALOG_KEY_RANGES_SIZE_MAX_MB, 1);
     set(CATALOG_KEY_SPLITS, 0);
@@ -228,8 +220,7 @@ static void test_node_load_splits_by_size_between_tenants(void **state) {
 }
 
 // The middle of the whole is key 80, which the manual split gives to the right half.
-static void test_node_load_discards_the_keys_of_a_shard_that_has_split(void **state) {
-    (void)state;
+TEST(test_node_load_discards_the_keys_of_a_shard_that_has_split) {
     set(CATALOG_KEY_RANGES_BUSY_PERCENT, 100);
     set(CATALOG_KEY_RANGES_SIZE_MAX_MB, 1);
     set(CATALOG_KEY_SPLITS, 0);
@@ -246,26 +237,4 @@ static void test_node_load_discards_the_keys_of_a_shard_that_has_split(void **st
     const struct shard_descriptor *holder =
         catalog_shard_holding(fleet_catalog(fleet, 1), KEY("00080"));
     assert_true(slice_equal(bytes_slice(holder->start), KEY("00070")));
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(
-            test_node_load_splits_after_a_minute_and_transfers_the_right_half, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_node_load_explains_why_a_shard_stays_whole, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_node_load_splits_no_shard_of_a_merging_pair, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_node_load_keeps_transfers_on_one_shard, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_node_load_merges_a_harmful_split_back, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_node_load_leads_manual_splits_together, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_node_load_splits_by_size_between_tenants, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_node_load_discards_the_keys_of_a_shard_that_has_split,
-                                        setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

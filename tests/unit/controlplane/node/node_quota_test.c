@@ -2,14 +2,10 @@
 // The flush that a storage quota requests, on three nodes in virtual time.
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/node/node_limits.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { QUOTA = 1 << 20, SETTLE_MS = 15000 };
 
@@ -27,8 +23,7 @@ static enum status fill(struct fleet *fleet, struct slice key) {
     return st;
 }
 
-static void test_a_follower_flushes_once_when_the_quota_is_exceeded(void **state) {
-    (void)state;
+TEST(test_a_follower_flushes_once_when_the_quota_is_exceeded) {
     struct fleet *fleet = fleet_create(3);
     fleet_run(fleet, SETTLE_MS);
     assert_int_equal(fleet_keyspace(fleet, "some", 1), STATUS_OK);
@@ -52,11 +47,4 @@ static void test_a_follower_flushes_once_when_the_quota_is_exceeded(void **state
     assert_int_equal(fill(fleet, SLICE_LITERAL("\0\0\0\1c")), STATUS_NO_SPACE);
     assert_false(node_core_flush_wanted(follower->core));
     fleet_destroy(fleet);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_follower_flushes_once_when_the_quota_is_exceeded),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

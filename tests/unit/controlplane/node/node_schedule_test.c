@@ -6,17 +6,13 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/replica/replica_debt.h"
 #include "dataplane/replica/replica_room.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/fleet.h"
 #include "txn/apply/apply_sweep.h"
 #include "txn/command/command_retain.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 #define KEY SLICE_LITERAL("\0\0\0\1a")
 enum { MINUTE = 60, HOUR = 3600, DAY = 24 * HOUR, FILES_TO_STALL = 38 };
@@ -54,6 +50,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static uint32_t flushes_in(uint32_t seconds) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < seconds; i++) {
@@ -86,8 +84,7 @@ static void advance_gc_threshold(void) {
 }
 
 // Regression: each change restarted the backoff.
-static void test_catalog_changes_do_not_fill_level0(void **state) {
-    (void)state;
+TEST(test_catalog_changes_do_not_fill_level0) {
     uint32_t count = 0;
     for (int hour = 0; hour < 4; hour++) {
         change_catalog();
@@ -101,8 +98,7 @@ static void test_catalog_changes_do_not_fill_level0(void **state) {
 }
 
 // As after the release of a pin, which does not change the catalog.
-static void test_gc_gets_a_flush_after_a_long_wait(void **state) {
-    (void)state;
+TEST(test_gc_gets_a_flush_after_a_long_wait) {
     (void)flushes_in(DAY);
     advance_gc_threshold();
     assert_int_equal(flushes_in(MINUTE), 1);
@@ -117,8 +113,7 @@ static void retire_keyspace(enum catalog_retire_step step) {
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
 }
 
-static void test_an_erase_gets_a_flush_after_a_long_wait(void **state) {
-    (void)state;
+TEST(test_an_erase_gets_a_flush_after_a_long_wait) {
     (void)flushes_in(DAY);
     change_catalog();
     retire_keyspace(CATALOG_RETIRE_DELETE);
@@ -127,8 +122,7 @@ static void test_an_erase_gets_a_flush_after_a_long_wait(void **state) {
     assert_int_equal(flushes_in(MINUTE), 1);
 }
 
-static void test_futile_gc_backs_off_until_the_catalog_changes(void **state) {
-    (void)state;
+TEST(test_futile_gc_backs_off_until_the_catalog_changes) {
     uint32_t count = 0;
     for (int i = 0; i < FILES_TO_STALL; i++) {
         advance_gc_threshold();
@@ -142,8 +136,7 @@ static void test_futile_gc_backs_off_until_the_catalog_changes(void **state) {
 }
 
 // Regression: small entries, which take a sector each, used up the ballast before a flush was due.
-static void test_a_log_that_is_low_on_ballast_gets_a_flush(void **state) {
-    (void)state;
+TEST(test_a_log_that_is_low_on_ballast_gets_a_flush) {
     (void)flushes_in(HOUR);
     schedule.logged_size -= 512 << 10;
     assert_int_equal(flushes_in(MINUTE), 0);
@@ -151,8 +144,7 @@ static void test_a_log_that_is_low_on_ballast_gets_a_flush(void **state) {
     assert_int_equal(flushes_in(MINUTE), 1);
 }
 
-static void test_a_corrupt_store_is_not_flushed_for_a_catalog_change(void **state) {
-    (void)state;
+TEST(test_a_corrupt_store_is_not_flushed_for_a_catalog_change) {
     replica_table_set_room(node_core_table(core), REPLICA_ROOM_ENOUGH, "");
     set_debt(0);
     (void)flushes_in(2);
@@ -161,18 +153,4 @@ static void test_a_corrupt_store_is_not_flushed_for_a_catalog_change(void **stat
     assert_int_equal(flushes_in(5), 0);
     schedule.is_corrupt = false;
     assert_int_equal(flushes_in(5), 1);
-}
-
-#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_catalog_changes_do_not_fill_level0),
-        TEST(test_gc_gets_a_flush_after_a_long_wait),
-        TEST(test_an_erase_gets_a_flush_after_a_long_wait),
-        TEST(test_futile_gc_backs_off_until_the_catalog_changes),
-        TEST(test_a_log_that_is_low_on_ballast_gets_a_flush),
-        TEST(test_a_corrupt_store_is_not_flushed_for_a_catalog_change),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

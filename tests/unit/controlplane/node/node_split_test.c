@@ -8,15 +8,11 @@
 #include "dataplane/replica/replica_room.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 #include "tests/lib/mvcc_checks.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/fleet.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 #define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
 enum { LEFT = CATALOG_FIRST_DATA_SHARD, RIGHT, SECOND = 1000 };
@@ -62,6 +58,8 @@ static int teardown(void **state) {
     fleet_destroy(fleet);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static void on_split(struct node_split_call *call, enum status status,
                      const struct command_split *answer, struct slice text) {
@@ -111,8 +109,7 @@ static void expect_right_half(uint32_t node) {
 
 // Goal: a node that learns of the split from the catalogue first still gets the right half from its
 // own log, without a snapshot.
-static void test_node_split_right_half_waits_for_the_entry(void **state) {
-    (void)state;
+TEST(test_node_split_right_half_waits_for_the_entry) {
     split_without(3);
     assert_null(fleet_replica(fleet, 3, RIGHT));
     lagging = 0;
@@ -122,8 +119,7 @@ static void test_node_split_right_half_waits_for_the_entry(void **state) {
 
 // Goal: a new member of a right half will never see the SPLIT. It opens without it, and does not
 // count as complete until it has the data.
-static void test_node_split_new_member_awaits_a_snapshot(void **state) {
-    (void)state;
+TEST(test_node_split_new_member_awaits_a_snapshot) {
     split();
     assert_int_equal(fleet_join(fleet, 1), 4);
     const struct catalog_place_shard place = {
@@ -144,8 +140,7 @@ static void test_node_split_new_member_awaits_a_snapshot(void **state) {
 
 // Goal: after a crash during a snapshot, the left replica still owns all keys, and erases those of
 // the right half when it shrinks. The right half's snapshot has to wait until then.
-static void test_node_split_snapshot_waits_until_its_keys_are_free(void **state) {
-    (void)state;
+TEST(test_node_split_snapshot_waits_until_its_keys_are_free) {
     const struct fleet_node *node = &fleet->nodes[3];
     const struct state_machine *machine = apply_machine(node_core_apply(node->core));
     machine->ingest_begin(machine->ctx, (struct shard_id){LEFT});
@@ -160,8 +155,7 @@ static void test_node_split_snapshot_waits_until_its_keys_are_free(void **state)
 
 // Regression: a snapshot that arrived right after a restart replaced the left half before it had
 // replayed its SPLIT, so the node lost its unflushed copy of the right half.
-static void test_node_split_is_replayed_before_a_snapshot(void **state) {
-    (void)state;
+TEST(test_node_split_is_replayed_before_a_snapshot) {
     fleet->nodes[3].flushes = false;
     split();
     fleet_stop(fleet, 3);
@@ -231,8 +225,7 @@ static enum status put_pair(uint8_t txn, struct slice first, struct slice second
 
 // Goal: a stuck transaction fails each split by size. The attempts pause the shard for at most a
 // fifth of the time, and the split succeeds once the transaction is decided.
-static void test_node_split_backs_off_while_a_transaction_is_stuck(void **state) {
-    (void)state;
+TEST(test_node_split_backs_off_while_a_transaction_is_stuck) {
     enum { PAUSE_MS = 2 * SECOND, ATTEMPTS_MAX = 4 };
     split();
     assert_int_equal(put_pair(1, KEY("b"), KEY("c")), STATUS_OK);
@@ -254,8 +247,7 @@ static void test_node_split_backs_off_while_a_transaction_is_stuck(void **state)
 
 // Regression: only the start of the pause checked for a move, so the right half inherited the
 // move's learner and kept it forever.
-static void test_node_split_yields_to_a_move_during_its_pause(void **state) {
-    (void)state;
+TEST(test_node_split_yields_to_a_move_during_its_pause) {
     split();
     struct codec_writer w = fleet_writer(fleet);
     catalog_set_encode(
@@ -289,22 +281,4 @@ static void test_node_split_yields_to_a_move_during_its_pause(void **state) {
     assert_int_equal(mark_count("participant.split_given_up"), 0);
     assert_int_equal(replica_descriptor(fleet_replica(fleet, 1, LEFT))->epoch, 2);
     assert_int_equal(put_pair(2, KEY("f"), KEY("y")), STATUS_OK);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_node_split_is_replayed_before_a_snapshot, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_node_split_right_half_waits_for_the_entry, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_node_split_new_member_awaits_a_snapshot, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_node_split_snapshot_waits_until_its_keys_are_free,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_node_split_backs_off_while_a_transaction_is_stuck,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_node_split_yields_to_a_move_during_its_pause, setup,
-                                        teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,15 +2,12 @@
 // Leaders of shards that commit together, on 3 and 12 nodes with default settings in virtual time.
 // Every rate varies by 20% from second to second. 10,000 requests per second saturate a loop.
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/operations/operations_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { FIRST = CATALOG_FIRST_DATA_SHARD, MINUTE = 60, TRANSFERS = 50, TPCC = 8 };
 #define TWELVE "aaaaaaaaaaaa"
@@ -32,6 +29,8 @@ static int teardown(void **state) {
     memset(rates, 0, sizeof(rates));
     return 0;
 }
+
+TEST_FIXTURE(NULL, teardown);
 
 // Makes `count` shards commit with each other, at this total rate of requests.
 static void load(uint32_t first, uint32_t count, uint32_t rate, uint32_t prepare_percent) {
@@ -62,8 +61,7 @@ static int leaders_of(uint32_t first, uint32_t count) {
     return __builtin_popcount(nodes);
 }
 
-static void test_affinity_gathers_on_three_nodes_even_when_saturated(void **state) {
-    (void)state;
+TEST(test_affinity_gathers_on_three_nodes_even_when_saturated) {
     start("aaa", 8, CLUSTER_VERSION_AFFINITY);
     load(FIRST, 8, 9500, TRANSFERS);
     assert_int_equal(run(20), 0);
@@ -76,8 +74,7 @@ static void test_affinity_gathers_on_three_nodes_even_when_saturated(void **stat
     assert_int_equal(leaders_of(FIRST, 8), 3);
 }
 
-static void test_affinity_ignores_light_or_mostly_local_loads(void **state) {
-    (void)state;
+TEST(test_affinity_ignores_light_or_mostly_local_loads) {
     start("aaa", 9, CLUSTER_VERSION_AFFINITY);
     load(FIRST, 9, 100, TRANSFERS);
     assert_int_equal(run(5 * MINUTE), 0);
@@ -85,15 +82,13 @@ static void test_affinity_ignores_light_or_mostly_local_loads(void **state) {
     assert_int_equal(run(5 * MINUTE), 0);
 }
 
-static void test_affinity_needs_the_cluster_version(void **state) {
-    (void)state;
+TEST(test_affinity_needs_the_cluster_version) {
     start("aaa", 9, CLUSTER_VERSION_12);
     load(FIRST, 9, 6000, TRANSFERS);
     assert_int_equal(run(5 * MINUTE), 0);
 }
 
-static void test_affinity_yields_to_region_preferences(void **state) {
-    (void)state;
+TEST(test_affinity_yields_to_region_preferences) {
     start("aab", 8, CLUSTER_VERSION_AFFINITY);
     assert_int_equal(world_alter(world, &(struct catalog_policy){.leaders = "b"}), STATUS_OK);
     load(FIRST, 8, 6000, TRANSFERS);
@@ -109,8 +104,7 @@ static void test_affinity_yields_to_region_preferences(void **state) {
 }
 
 // Spreading leaves the busiest loop 80% of the load with 22% prepares, and 88% with 28%.
-static void test_affinity_does_not_follow_a_mix_that_wanders(void **state) {
-    (void)state;
+TEST(test_affinity_does_not_follow_a_mix_that_wanders) {
     start("aaa", 8, CLUSTER_VERSION_AFFINITY);
     load(FIRST, 8, 6000, TPCC);
     assert_int_equal(run(2 * MINUTE), 0);
@@ -122,8 +116,7 @@ static void test_affinity_does_not_follow_a_mix_that_wanders(void **state) {
     assert_int_equal(transfers, 5);
 }
 
-static void test_affinity_leaves_a_leader_where_an_operator_put_it(void **state) {
-    (void)state;
+TEST(test_affinity_leaves_a_leader_where_an_operator_put_it) {
     start("aab", 8, CLUSTER_VERSION_AFFINITY);
     assert_int_equal(world_alter(world, &(struct catalog_policy){.leaders = "a"}), STATUS_OK);
     load(FIRST, 8, 6000, TRANSFERS);
@@ -140,8 +133,7 @@ static bool may_split(void) {
                                     (struct shard_id){FIRST});
 }
 
-static void test_affinity_lets_a_hot_pair_split_if_that_gains(void **state) {
-    (void)state;
+TEST(test_affinity_lets_a_hot_pair_split_if_that_gains) {
     start("aaa", 2, CLUSTER_VERSION_AFFINITY);
     load(FIRST, 2, 6000, TRANSFERS);
     (void)run(2 * MINUTE);
@@ -152,8 +144,7 @@ static void test_affinity_lets_a_hot_pair_split_if_that_gains(void **state) {
     assert_int_equal(leaders_of(FIRST, 2), 1);
 }
 
-static void test_affinity_moves_groups_as_a_whole(void **state) {
-    (void)state;
+TEST(test_affinity_moves_groups_as_a_whole) {
     start("aaa", 12, CLUSTER_VERSION_AFFINITY);
     for (uint32_t id = FIRST; id < FIRST + 12; id++) {
         world->shards[id].leader = 1;
@@ -168,8 +159,7 @@ static void test_affinity_moves_groups_as_a_whole(void **state) {
     assert_int_equal(run(70 * MINUTE), 0);
 }
 
-static void test_affinity_finds_another_host_and_stays_there(void **state) {
-    (void)state;
+TEST(test_affinity_finds_another_host_and_stays_there) {
     start("aaa", 8, CLUSTER_VERSION_AFFINITY);
     load(FIRST, 8, 6000, TRANSFERS);
     (void)run(2 * MINUTE);
@@ -184,8 +174,7 @@ static void test_affinity_finds_another_host_and_stays_there(void **state) {
 }
 
 // Shards whose ids differ by four have the same voters.
-static void test_affinity_on_twelve_nodes_needs_a_common_voter(void **state) {
-    (void)state;
+TEST(test_affinity_on_twelve_nodes_needs_a_common_voter) {
     start(TWELVE, 48, CLUSTER_VERSION_AFFINITY);
     for (uint32_t id = FIRST; id < FIRST + 48; id++) {
         const uint32_t step = id < FIRST + 24 ? 4 : 1;
@@ -205,8 +194,7 @@ static void test_affinity_on_twelve_nodes_needs_a_common_voter(void **state) {
     assert_int_equal(run(70 * MINUTE), 0);
 }
 
-static void test_affinity_on_twelve_nodes_leaves_a_large_group_spread(void **state) {
-    (void)state;
+TEST(test_affinity_on_twelve_nodes_leaves_a_large_group_spread) {
     start(TWELVE, 48, CLUSTER_VERSION_AFFINITY);
     load(FIRST, 48, 2000, TRANSFERS);
     assert_int_equal(run(10 * MINUTE), 0);
@@ -230,8 +218,7 @@ static void start_star(void) {
     (void)run(40 * MINUTE);
 }
 
-static void test_affinity_on_twelve_nodes_spreads_a_busy_group(void **state) {
-    (void)state;
+TEST(test_affinity_on_twelve_nodes_spreads_a_busy_group) {
     start_star();
     load(FIRST, 8, 1500, TRANSFERS);
     (void)run(2 * MINUTE);
@@ -250,8 +237,7 @@ static void test_affinity_on_twelve_nodes_spreads_a_busy_group(void **state) {
     assert_int_equal(world_leads(world, 1), 8);
 }
 
-static void test_affinity_does_not_flap_at_its_thresholds(void **state) {
-    (void)state;
+TEST(test_affinity_does_not_flap_at_its_thresholds) {
     start_star();
     static const uint32_t LOADS[][2] = {
         {250, TRANSFERS}, {2450, TRANSFERS}, {2150, TRANSFERS}, {1500, 5}};
@@ -259,25 +245,4 @@ static void test_affinity_does_not_flap_at_its_thresholds(void **state) {
         load(FIRST, 8, LOADS[i][0], LOADS[i][1]);
         assert_in_range(run(120 * MINUTE), 0, 8);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_affinity_gathers_on_three_nodes_even_when_saturated,
-                                  teardown),
-        cmocka_unit_test_teardown(test_affinity_ignores_light_or_mostly_local_loads, teardown),
-        cmocka_unit_test_teardown(test_affinity_needs_the_cluster_version, teardown),
-        cmocka_unit_test_teardown(test_affinity_yields_to_region_preferences, teardown),
-        cmocka_unit_test_teardown(test_affinity_moves_groups_as_a_whole, teardown),
-        cmocka_unit_test_teardown(test_affinity_finds_another_host_and_stays_there, teardown),
-        cmocka_unit_test_teardown(test_affinity_on_twelve_nodes_needs_a_common_voter, teardown),
-        cmocka_unit_test_teardown(test_affinity_on_twelve_nodes_spreads_a_busy_group, teardown),
-        cmocka_unit_test_teardown(test_affinity_does_not_flap_at_its_thresholds, teardown),
-        cmocka_unit_test_teardown(test_affinity_leaves_a_leader_where_an_operator_put_it, teardown),
-        cmocka_unit_test_teardown(test_affinity_lets_a_hot_pair_split_if_that_gains, teardown),
-        cmocka_unit_test_teardown(test_affinity_on_twelve_nodes_leaves_a_large_group_spread,
-                                  teardown),
-        cmocka_unit_test_teardown(test_affinity_does_not_follow_a_mix_that_wanders, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Hosts as failure domains: placement, repair, manual moves, reports and mass outages.
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/operations/operations_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { FIRST = CATALOG_FIRST_DATA_SHARD, SHARDS = 12 };
 
@@ -31,6 +27,8 @@ static int teardown(void **state) {
     world_destroy(world);
     return 0;
 }
+
+TEST_FIXTURE(NULL, teardown);
 
 static uint32_t voter_count(uint64_t shard) {
     return (uint32_t)__builtin_popcount(world_voters(world, shard));
@@ -82,8 +80,7 @@ static bool refuses(uint32_t a, uint32_t b, uint32_t c) {
     return blockers > 0;
 }
 
-static void test_new_shards_and_the_catalog_spread_over_hosts(void **state) {
-    (void)state;
+TEST(test_new_shards_and_the_catalog_spread_over_hosts) {
     begin("aabbcc");
     world_keyspace(world, SHARDS, 3);
     assert_int_equal(count_stacked(), 0);
@@ -94,8 +91,7 @@ static void test_new_shards_and_the_catalog_spread_over_hosts(void **state) {
 }
 
 // Replicas of the previous release must place a new keyspace on the same nodes.
-static void test_shards_of_an_older_version_are_reported_and_repaired(void **state) {
-    (void)state;
+TEST(test_shards_of_an_older_version_are_reported_and_repaired) {
     begin_at("aabbcc", CLUSTER_VERSION_13);
     world_set(world, CATALOG_KEY_REPAIR, 0);
     world_keyspace(world, SHARDS, 3);
@@ -109,8 +105,7 @@ static void test_shards_of_an_older_version_are_reported_and_repaired(void **sta
     assert_int_equal(audit().hosts.count, 0);
 }
 
-static void test_rebalancing_fills_new_nodes_within_their_hosts(void **state) {
-    (void)state;
+TEST(test_rebalancing_fills_new_nodes_within_their_hosts) {
     begin("abc");
     world_keyspace(world, SHARDS, 3);
     layout = "abcaab";
@@ -122,8 +117,7 @@ static void test_rebalancing_fills_new_nodes_within_their_hosts(void **state) {
     }
 }
 
-static void test_a_dead_node_is_replaced_on_its_host(void **state) {
-    (void)state;
+TEST(test_a_dead_node_is_replaced_on_its_host) {
     begin("abcaabc");
     world_keyspace(world, SHARDS, 3);
     world->nodes[3].down = true;
@@ -131,8 +125,7 @@ static void test_a_dead_node_is_replaced_on_its_host(void **state) {
     assert_int_equal(world_holds(world, 7), SHARDS);
 }
 
-static void test_shards_spread_again_when_a_host_returns(void **state) {
-    (void)state;
+TEST(test_shards_spread_again_when_a_host_returns) {
     begin("abcabc");
     world_keyspace(world, SHARDS, 3);
     world_run(world, 60);
@@ -147,8 +140,7 @@ static void test_shards_spread_again_when_a_host_returns(void **state) {
     assert_false(has_quorum_on_one_host(SHARD_CATALOG.v));
 }
 
-static void test_a_decommission_waits_for_the_other_node_of_its_host(void **state) {
-    (void)state;
+TEST(test_a_decommission_waits_for_the_other_node_of_its_host) {
     begin("abcabc");
     world_keyspace(world, SHARDS, 3);
     world_run(world, 60);
@@ -163,8 +155,7 @@ static void test_a_decommission_waits_for_the_other_node_of_its_host(void **stat
     assert_int_equal(world_state_of(world, 3), CATALOG_NODE_DECOMMISSIONED);
 }
 
-static void test_a_manual_move_may_stack_voters_only_if_it_must(void **state) {
-    (void)state;
+TEST(test_a_manual_move_may_stack_voters_only_if_it_must) {
     begin("abcaa");
     world_keyspace(world, SHARDS, 3);
     world_run(world, 5);
@@ -176,8 +167,7 @@ static void test_a_manual_move_may_stack_voters_only_if_it_must(void **state) {
     assert_true(refuses(1, 4, 5));
 }
 
-static void test_the_catalog_has_three_voters_if_five_would_stack(void **state) {
-    (void)state;
+TEST(test_the_catalog_has_three_voters_if_five_would_stack) {
     begin("aaabb");
     world_run(world, 120);
     assert_int_equal(voter_count(SHARD_CATALOG.v), 5);
@@ -191,8 +181,7 @@ static void test_the_catalog_has_three_voters_if_five_would_stack(void **state) 
     }
 }
 
-static void test_a_cluster_on_one_machine_has_no_violation(void **state) {
-    (void)state;
+TEST(test_a_cluster_on_one_machine_has_no_violation) {
     begin("aaaaa");
     world_keyspace(world, SHARDS, 3);
     world_run(world, 200);
@@ -209,27 +198,10 @@ static enum catalog_node_state state_after_three_fail(const char *hosts) {
     return world_state_of(world, 9);
 }
 
-static void test_one_host_is_no_mass_outage(void **state) {
+TEST(test_one_host_is_no_mass_outage) {
     assert_int_equal(state_after_three_fail("aaabbbccc"), CATALOG_NODE_DEAD);
     teardown(state);
     assert_int_equal(state_after_three_fail("abcabcabc"), CATALOG_NODE_SUSPECT);
     teardown(state);
     assert_int_equal(state_after_three_fail("aaaaaaaaa"), CATALOG_NODE_SUSPECT);
-}
-
-int main(void) {
-#define HOST_TEST(name) cmocka_unit_test_teardown(name, teardown)
-    const struct CMUnitTest tests[] = {
-        HOST_TEST(test_new_shards_and_the_catalog_spread_over_hosts),
-        HOST_TEST(test_shards_of_an_older_version_are_reported_and_repaired),
-        HOST_TEST(test_rebalancing_fills_new_nodes_within_their_hosts),
-        HOST_TEST(test_a_dead_node_is_replaced_on_its_host),
-        HOST_TEST(test_shards_spread_again_when_a_host_returns),
-        HOST_TEST(test_a_decommission_waits_for_the_other_node_of_its_host),
-        HOST_TEST(test_a_manual_move_may_stack_voters_only_if_it_must),
-        HOST_TEST(test_the_catalog_has_three_voters_if_five_would_stack),
-        HOST_TEST(test_a_cluster_on_one_machine_has_no_violation),
-        HOST_TEST(test_one_host_is_no_mass_outage),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,15 +6,11 @@
 #include "controlplane/catalog/catalog_range.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/operations/operations_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 enum { FIRST = CATALOG_FIRST_DATA_SHARD, MINUTE = 60, RANGES_MAX = 8 };
 
@@ -40,6 +36,8 @@ static int teardown(void **state) {
     buf_deinit(&command);
     return 0;
 }
+
+TEST_FIXTURE(NULL, teardown);
 
 static const struct shard_descriptor *shard(uint64_t id) {
     return catalog_shard(world->catalog, (struct shard_id){id});
@@ -112,8 +110,7 @@ static void expect_no_transfer(void) {
 
 // --- Usage
 
-static void test_load_is_known_only_for_the_current_range(void **state) {
-    (void)state;
+TEST(test_load_is_known_only_for_the_current_range) {
     start("aaa", 3);
     world->shards[FIRST].mib = 7;
     world->shards[FIRST].rate = 2500;
@@ -134,8 +131,7 @@ static void test_load_is_known_only_for_the_current_range(void **state) {
     assert_true(usage(FIRST).known);
 }
 
-static void test_load_outlasts_a_transfer_but_not_silence(void **state) {
-    (void)state;
+TEST(test_load_outlasts_a_transfer_but_not_silence) {
     start("aaa", 1);
     transfer(FIRST, 2);
     load(2, 1, 900);
@@ -151,8 +147,7 @@ static void test_load_outlasts_a_transfer_but_not_silence(void **state) {
     assert_false(usage(FIRST).known);
 }
 
-static void test_load_of_a_quiet_shard_on_a_busy_follower_is_low(void **state) {
-    (void)state;
+TEST(test_load_of_a_quiet_shard_on_a_busy_follower_is_low) {
     start("aaa", 2);
     transfer(FIRST, 1);
     transfer(FIRST + 1, 2);
@@ -166,8 +161,7 @@ static void test_load_of_a_quiet_shard_on_a_busy_follower_is_low(void **state) {
 // --- Leaders
 
 // The hot leaders have just moved, so they are in their cooldown.
-static void test_load_on_a_tenth_of_the_keys_spreads_and_stays(void **state) {
-    (void)state;
+TEST(test_load_on_a_tenth_of_the_keys_spreads_and_stays) {
     start("aaa", 120);
     for (uint32_t id = FIRST; id < FIRST + 12; id++) {
         transfer(id, 1);
@@ -181,8 +175,7 @@ static void test_load_on_a_tenth_of_the_keys_spreads_and_stays(void **state) {
     expect_no_transfer();
 }
 
-static void test_load_stays_in_the_leader_region(void **state) {
-    (void)state;
+TEST(test_load_stays_in_the_leader_region) {
     start("aab", 12);
     assert_int_equal(world_alter(world, &(struct catalog_policy){.leaders = "a"}), STATUS_OK);
     world_run(world, MINUTE);
@@ -194,8 +187,7 @@ static void test_load_stays_in_the_leader_region(void **state) {
 }
 
 // One node has 12% more load, and each second varies by 20%.
-static void test_load_that_is_nearly_even_moves_nothing(void **state) {
-    (void)state;
+TEST(test_load_that_is_nearly_even_moves_nothing) {
     start("aaa", 60);
     struct prng prng;
     prng_init(&prng, 1);
@@ -208,8 +200,7 @@ static void test_load_that_is_nearly_even_moves_nothing(void **state) {
     }
 }
 
-static void test_load_that_is_light_or_brief_moves_nothing(void **state) {
-    (void)state;
+TEST(test_load_that_is_light_or_brief_moves_nothing) {
     start("aaa", 12);
     load(1, 4, 2000);
     world_run(world, 5);
@@ -218,16 +209,14 @@ static void test_load_that_is_light_or_brief_moves_nothing(void **state) {
     expect_no_transfer();
 }
 
-static void test_load_of_one_shard_does_not_circulate(void **state) {
-    (void)state;
+TEST(test_load_of_one_shard_does_not_circulate) {
     start("aaa", 12);
     load(1, 1, 5000);
     load(2, 2, 50);
     expect_no_transfer();
 }
 
-static void test_load_is_not_undone_by_count(void **state) {
-    (void)state;
+TEST(test_load_is_not_undone_by_count) {
     start("aaa", 15);
     for (uint32_t node = 1; node <= 3; node++) {
         load(node, 5, 400);
@@ -243,8 +232,7 @@ static void test_load_is_not_undone_by_count(void **state) {
     assert_int_equal(world_leads(world, 1), 5);
 }
 
-static void test_load_moves_no_leader_of_a_merging_pair(void **state) {
-    (void)state;
+TEST(test_load_moves_no_leader_of_a_merging_pair) {
     start("aaa", 2);
     transfer(FIRST, 1);
     transfer(FIRST + 1, 1);
@@ -254,8 +242,7 @@ static void test_load_moves_no_leader_of_a_merging_pair(void **state) {
     expect_no_transfer();
 }
 
-static void test_load_finds_a_spare_voter_only_in_the_leader_region(void **state) {
-    (void)state;
+TEST(test_load_finds_a_spare_voter_only_in_the_leader_region) {
     start("aab", 1);
     assert_int_equal(world_alter(world, &(struct catalog_policy){.leaders = "a"}), STATUS_OK);
     transfer(FIRST, 1);
@@ -284,8 +271,7 @@ static void record(uint32_t seconds) {
     operations_history_each(history, 0, RANGES_MAX, keep_range, NULL);
 }
 
-static void test_load_history_marks_splits_and_merges_until_they_age_out(void **state) {
-    (void)state;
+TEST(test_load_history_marks_splits_and_merges_until_they_age_out) {
     start("aaa", 2);
     record(20);
     assert_int_equal(range_count, 0);
@@ -311,8 +297,7 @@ static void test_load_history_marks_splits_and_merges_until_they_age_out(void **
     assert_int_equal(range_count, 0);
 }
 
-static void test_load_history_combines_neighbors(void **state) {
-    (void)state;
+TEST(test_load_history_combines_neighbors) {
     start("aaa", 80);
     world->shards[FIRST + 10].rate = 100;
     world->shards[FIRST + 19].rate = 20;
@@ -323,25 +308,4 @@ static void test_load_history_combines_neighbors(void **state) {
         assert_int_equal((int)ranges[1].cells[i].rate, 120);
         assert_int_equal((int)ranges[2].cells[i].rate, 0);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_load_is_known_only_for_the_current_range, teardown),
-        cmocka_unit_test_teardown(test_load_outlasts_a_transfer_but_not_silence, teardown),
-        cmocka_unit_test_teardown(test_load_of_a_quiet_shard_on_a_busy_follower_is_low, teardown),
-        cmocka_unit_test_teardown(test_load_on_a_tenth_of_the_keys_spreads_and_stays, teardown),
-        cmocka_unit_test_teardown(test_load_stays_in_the_leader_region, teardown),
-        cmocka_unit_test_teardown(test_load_that_is_nearly_even_moves_nothing, teardown),
-        cmocka_unit_test_teardown(test_load_that_is_light_or_brief_moves_nothing, teardown),
-        cmocka_unit_test_teardown(test_load_of_one_shard_does_not_circulate, teardown),
-        cmocka_unit_test_teardown(test_load_is_not_undone_by_count, teardown),
-        cmocka_unit_test_teardown(test_load_moves_no_leader_of_a_merging_pair, teardown),
-        cmocka_unit_test_teardown(test_load_finds_a_spare_voter_only_in_the_leader_region,
-                                  teardown),
-        cmocka_unit_test_teardown(test_load_history_marks_splits_and_merges_until_they_age_out,
-                                  teardown),
-        cmocka_unit_test_teardown(test_load_history_combines_neighbors, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

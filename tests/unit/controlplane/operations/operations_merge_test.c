@@ -3,15 +3,11 @@
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/operations/operations.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/operations/operations_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define SECOND UINT64_C(1000000000)
 enum { COLD_S = 400 };
@@ -128,6 +124,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static void assert_refused(const char *words) {
     struct err err;
     assert_int_equal(operations_check_merge(world->nodes[2].operations, shard(17), &err),
@@ -135,8 +133,7 @@ static void assert_refused(const char *words) {
     assert_non_null(strstr(err.message, words));
 }
 
-static void test_the_right_shard_moves_and_cedes_across_a_failover(void **state) {
-    (void)state;
+TEST(test_the_right_shard_moves_and_cedes_across_a_failover) {
     place((struct catalog_place_shard){
         {16}, 0, 4, {VOTER(1), VOTER(2), VOTER(3), {{5}, SHARD_LEARNER}}});
     const uint64_t config_epoch = shard(16)->config_epoch;
@@ -150,8 +147,7 @@ static void test_the_right_shard_moves_and_cedes_across_a_failover(void **state)
     assert_int_equal(shard(16)->config_epoch, config_epoch);
 }
 
-static void test_hopeless_merges_are_refused(void **state) {
-    (void)state;
+TEST(test_hopeless_merges_are_refused) {
     assert_int_equal(world_state(world, 3, CATALOG_NODE_DRAINED), STATUS_OK);
     assert_refused("node 3 cannot receive a replica: it is drained");
     catalog_alter_keyspace_encode(
@@ -164,8 +160,7 @@ static void test_hopeless_merges_are_refused(void **state) {
     assert_refused("split again");
 }
 
-static void test_a_blocked_merge_is_explained_and_canceled(void **state) {
-    (void)state;
+TEST(test_a_blocked_merge_is_explained_and_canceled) {
     leader.answer = STATUS_FAILED_PRECONDITION;
     plan(17);
     run(50);
@@ -176,8 +171,7 @@ static void test_a_blocked_merge_is_explained_and_canceled(void **state) {
     assert_int_equal(shard(17)->merge, SHARD_MERGE_NONE);
 }
 
-static void test_the_balancer_keeps_off_a_merging_pair(void **state) {
-    (void)state;
+TEST(test_the_balancer_keeps_off_a_merging_pair) {
     leader.answer = STATUS_FAILED_PRECONDITION;
     run(200);
     plan(17);
@@ -191,8 +185,7 @@ static void test_the_balancer_keeps_off_a_merging_pair(void **state) {
     assert_true(world->moves > moves);
 }
 
-static void test_drains_back_off(void **state) {
-    (void)state;
+TEST(test_drains_back_off) {
     leader = (struct leader){STATUS_ABORTED_RETRY, .drain_ns = 2 * SECOND};
     plan(17);
     run(50);
@@ -200,8 +193,7 @@ static void test_drains_back_off(void **state) {
     assert_int_equal(leader.timeouts, leader.requests - 1);
 }
 
-static void test_a_repair_ends_a_planned_merge(void **state) {
-    (void)state;
+TEST(test_a_repair_ends_a_planned_merge) {
     leader.answer = STATUS_UNAVAILABLE;
     plan(17);
     run(10);
@@ -211,8 +203,7 @@ static void test_a_repair_ends_a_planned_merge(void **state) {
     assert_int_equal(world_holds(world, 3), 0);
 }
 
-static void test_a_ceded_shard_follows_a_repair(void **state) {
-    (void)state;
+TEST(test_a_ceded_shard_follows_a_repair) {
     cede(17);
     run(10);
     world->nodes[2].down = true;
@@ -222,8 +213,7 @@ static void test_a_ceded_shard_follows_a_repair(void **state) {
     assert_int_equal(world_voters(world, 17), world_voters(world, 16));
 }
 
-static void test_the_left_shard_moves_if_a_ceded_one_cannot(void **state) {
-    (void)state;
+TEST(test_the_left_shard_moves_if_a_ceded_one_cannot) {
     const uint32_t voters = world_voters(world, 17);
     assert_int_equal(world_state(world, 3, CATALOG_NODE_DRAINED), STATUS_OK);
     cede(17);
@@ -232,8 +222,7 @@ static void test_the_left_shard_moves_if_a_ceded_one_cannot(void **state) {
     assert_int_equal(world_voters(world, 17), voters);
 }
 
-static void test_empty_shards_collapse_to_the_founding_ones(void **state) {
-    (void)state;
+TEST(test_empty_shards_collapse_to_the_founding_ones) {
     split(50);
     run(COLD_S - 10);
     assert_int_equal(shard_count(), 52);
@@ -244,8 +233,7 @@ static void test_empty_shards_collapse_to_the_founding_ones(void **state) {
     assert_int_equal(shard_count(), 2);
 }
 
-static void test_a_restored_keyspace_collapses_to_one_shard(void **state) {
-    (void)state;
+TEST(test_a_restored_keyspace_collapses_to_one_shard) {
     const struct catalog_create_keyspace staging = kit_keyspace("restoring-r-01234567", 4);
     assert_int_equal(kit_create(world->catalog, &staging).status, STATUS_OK);
     run(2 * COLD_S);
@@ -257,8 +245,7 @@ static void test_a_restored_keyspace_collapses_to_one_shard(void **state) {
     assert_int_equal(shard_count(), 2 + 1);
 }
 
-static void test_size_and_the_setting_prevent_merges(void **state) {
-    (void)state;
+TEST(test_size_and_the_setting_prevent_merges) {
     split(1);
     world->shards[16].mib = world->shards[18].mib = 64;
     run(2 * COLD_S);
@@ -273,8 +260,7 @@ static void test_size_and_the_setting_prevent_merges(void **state) {
 }
 
 // Each shard peaks at a tenth of the split threshold, so only pairs are cold.
-static void test_a_recurring_peak_limits_merges(void **state) {
-    (void)state;
+TEST(test_a_recurring_peak_limits_merges) {
     split(7);
     run(COLD_S / 2);
     for (uint32_t peak = 2; peak-- > 0;) {
@@ -289,8 +275,7 @@ static void test_a_recurring_peak_limits_merges(void **state) {
     assert_int_equal(shard_count(), 2);
 }
 
-static void test_unknown_usage_is_not_cold(void **state) {
-    (void)state;
+TEST(test_unknown_usage_is_not_cold) {
     split(1);
     world->shards[18].unreported = true;
     run(2 * COLD_S);
@@ -301,8 +286,7 @@ static void test_unknown_usage_is_not_cold(void **state) {
     assert_null(shard(18));
 }
 
-static void test_a_canceled_merge_waits_for_another_cold_period(void **state) {
-    (void)state;
+TEST(test_a_canceled_merge_waits_for_another_cold_period) {
     leader.answer = STATUS_FAILED_PRECONDITION;
     split(1);
     run(COLD_S + 30);
@@ -314,33 +298,10 @@ static void test_a_canceled_merge_waits_for_another_cold_period(void **state) {
     assert_null(shard(18));
 }
 
-static void test_a_move_for_a_merge_is_not_a_policy_violation(void **state) {
-    (void)state;
+TEST(test_a_move_for_a_merge_is_not_a_policy_violation) {
     plan(17);
     run(1);
     assert_true(shard(17)->target_count > 0);
     assert_true(world_says(world, OPERATIONS_SHARD, 17, "is merging into"));
     assert_false(world_says(world, OPERATIONS_KEYSPACE, 1, "do not match"));
-}
-
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_move_for_a_merge_is_not_a_policy_violation),
-        TEST(test_the_right_shard_moves_and_cedes_across_a_failover),
-        TEST(test_hopeless_merges_are_refused),
-        TEST(test_a_blocked_merge_is_explained_and_canceled),
-        TEST(test_the_balancer_keeps_off_a_merging_pair),
-        TEST(test_drains_back_off),
-        TEST(test_a_repair_ends_a_planned_merge),
-        TEST(test_a_ceded_shard_follows_a_repair),
-        TEST(test_the_left_shard_moves_if_a_ceded_one_cannot),
-        TEST(test_empty_shards_collapse_to_the_founding_ones),
-        TEST(test_a_restored_keyspace_collapses_to_one_shard),
-        TEST(test_size_and_the_setting_prevent_merges),
-        TEST(test_a_recurring_peak_limits_merges),
-        TEST(test_unknown_usage_is_not_cold),
-        TEST(test_a_canceled_merge_waits_for_another_cold_period),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

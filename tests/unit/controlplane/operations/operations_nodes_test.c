@@ -2,14 +2,10 @@
 // Nodes that fall silent, leave, are drained or fill up, and the catalogue's own group; with the
 // default settings.
 #include "controlplane/catalog/catalog_internal.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/operations/operations_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 static uint32_t group_size(const struct world *world) {
     return (uint32_t)__builtin_popcount(world_voters(world, SHARD_CATALOG.v));
@@ -23,8 +19,7 @@ static struct world *settled(const char *regions, uint32_t shards) {
     return world;
 }
 
-static void test_operations_replace_a_node_after_its_grace_only(void **state) {
-    (void)state;
+TEST(test_operations_replace_a_node_after_its_grace_only) {
     struct world *world = settled("aaaa", 12);
     const uint32_t held = world_holds(world, 4);
     world->nodes[4].down = true;
@@ -48,8 +43,7 @@ static void test_operations_replace_a_node_after_its_grace_only(void **state) {
     world_destroy(world);
 }
 
-static void test_operations_wait_for_a_region_that_is_away(void **state) {
-    (void)state;
+TEST(test_operations_wait_for_a_region_that_is_away) {
     struct world *world = settled("aaabbbccc", 18);
     for (uint32_t id = 7; id <= 9; id++) {
         world->nodes[id].down = true;
@@ -61,8 +55,7 @@ static void test_operations_wait_for_a_region_that_is_away(void **state) {
     world_destroy(world);
 }
 
-static void test_operations_trust_the_other_voters_and_check_new_nodes(void **state) {
-    (void)state;
+TEST(test_operations_trust_the_other_voters_and_check_new_nodes) {
     struct world *world = settled("aaa", 3);
     world_join(world, "a");
     world->nodes[4].deaf_to = 1;
@@ -82,8 +75,7 @@ static void test_operations_trust_the_other_voters_and_check_new_nodes(void **st
     world_destroy(world);
 }
 
-static void test_operations_skip_what_was_decided_on_an_older_state(void **state) {
-    (void)state;
+TEST(test_operations_skip_what_was_decided_on_an_older_state) {
     struct world *world = settled("aaaa", 1);
     const struct shard_descriptor *shard = catalog_shard_at(world->catalog, 1);
     static struct catalog_steer late;
@@ -99,8 +91,7 @@ static void test_operations_skip_what_was_decided_on_an_older_state(void **state
     world_destroy(world);
 }
 
-static void test_operations_choose_again_when_a_coming_node_dies(void **state) {
-    (void)state;
+TEST(test_operations_choose_again_when_a_coming_node_dies) {
     struct world *world = settled("aaa", 1);
     world_join(world, "aa");
     world_run(world, 2);
@@ -115,8 +106,7 @@ static void test_operations_choose_again_when_a_coming_node_dies(void **state) {
     world_destroy(world);
 }
 
-static void test_operations_decommission_gives_up_nothing_whole(void **state) {
-    (void)state;
+TEST(test_operations_decommission_gives_up_nothing_whole) {
     struct world *world = settled("aaa", 6);
     assert_int_equal(world_blockers(world, 3, CATALOG_NODE_LEAVING), 6);
     assert_int_equal(world_state(world, 3, CATALOG_NODE_LEAVING), STATUS_OK);
@@ -144,8 +134,7 @@ static void test_operations_decommission_gives_up_nothing_whole(void **state) {
     world_destroy(world);
 }
 
-static void test_operations_spare_and_empty_full_disks(void **state) {
-    (void)state;
+TEST(test_operations_spare_and_empty_full_disks) {
     struct world *world = settled("aaa", 6);
     world_join(world, "aa");
     world->nodes[4].health.free_percent = 14;
@@ -161,8 +150,7 @@ static void test_operations_spare_and_empty_full_disks(void **state) {
     world_destroy(world);
 }
 
-static void test_operations_group_grows_and_shrinks_by_order_only(void **state) {
-    (void)state;
+TEST(test_operations_group_grows_and_shrinks_by_order_only) {
     struct world *world = world_create("aa");
     world_run(world, 40);
     assert_int_equal(group_size(world), 1);
@@ -191,8 +179,7 @@ static void test_operations_group_grows_and_shrinks_by_order_only(void **state) 
     world_destroy(world);
 }
 
-static void test_operations_drain_lasts_until_the_next_boot(void **state) {
-    (void)state;
+TEST(test_operations_drain_lasts_until_the_next_boot) {
     struct world *world = settled("aaa", 30);
     assert_int_equal(world_blockers(world, 2, CATALOG_NODE_DRAINED), 0);
     assert_int_equal(world_state(world, 2, CATALOG_NODE_DRAINED), STATUS_OK);
@@ -211,8 +198,7 @@ static void test_operations_drain_lasts_until_the_next_boot(void **state) {
     world_destroy(world);
 }
 
-static void test_operations_sick_nodes_lead_only_where_all_are(void **state) {
-    (void)state;
+TEST(test_operations_sick_nodes_lead_only_where_all_are) {
     struct world *world = settled("aaa", 9);
     for (uint32_t id = 1; id <= 3; id++) {
         world->nodes[id].health.sickness = OPERATIONS_SICK_LOOP;
@@ -233,8 +219,7 @@ static void test_operations_sick_nodes_lead_only_where_all_are(void **state) {
 }
 
 // Regression: full or slow voters counted as healthy, so a drain could stop all writes.
-static void test_operations_drain_does_not_count_on_a_bad_disk(void **state) {
-    (void)state;
+TEST(test_operations_drain_does_not_count_on_a_bad_disk) {
     struct world *world = settled("aaa", 3);
     world->nodes[3].health.sickness = OPERATIONS_SICK_DISK;
     world_run(world, 1);
@@ -246,8 +231,7 @@ static void test_operations_drain_does_not_count_on_a_bad_disk(void **state) {
     world_destroy(world);
 }
 
-static void test_operations_full_node_hands_over_even_to_slow_ones(void **state) {
-    (void)state;
+TEST(test_operations_full_node_hands_over_even_to_slow_ones) {
     struct world *world = settled("aaa", 9);
     for (uint32_t id = 1; id <= 3; id++) {
         world->nodes[id].health.sickness = OPERATIONS_SICK_DISK;
@@ -261,8 +245,7 @@ static void test_operations_full_node_hands_over_even_to_slow_ones(void **state)
     world_destroy(world);
 }
 
-static void test_operations_fewer_voters_drop_the_bad_disks(void **state) {
-    (void)state;
+TEST(test_operations_fewer_voters_drop_the_bad_disks) {
     struct world *world = settled("aaa", 3);
     world->nodes[1].health.sickness = OPERATIONS_SICK_DISK;
     world->nodes[3].health.sickness = OPERATIONS_SICK_DISK;
@@ -273,8 +256,7 @@ static void test_operations_fewer_voters_drop_the_bad_disks(void **state) {
 }
 
 // Regression: the shard waited forever for its target.
-static void test_operations_cancel_a_move_to_a_removed_node(void **state) {
-    (void)state;
+TEST(test_operations_cancel_a_move_to_a_removed_node) {
     struct world *world = world_create_at("aaa", CLUSTER_VERSION_DELETION);
     world_keyspace(world, 1, 3);
     world_run(world, 60);
@@ -297,24 +279,4 @@ static void test_operations_cancel_a_move_to_a_removed_node(void **state) {
     assert_int_equal(catalog_shard(world->catalog, shard)->target_count, 0);
     assert_int_equal(world_voters(world, shard.v), 0xe);
     world_destroy(world);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_operations_replace_a_node_after_its_grace_only),
-        cmocka_unit_test(test_operations_wait_for_a_region_that_is_away),
-        cmocka_unit_test(test_operations_trust_the_other_voters_and_check_new_nodes),
-        cmocka_unit_test(test_operations_skip_what_was_decided_on_an_older_state),
-        cmocka_unit_test(test_operations_choose_again_when_a_coming_node_dies),
-        cmocka_unit_test(test_operations_decommission_gives_up_nothing_whole),
-        cmocka_unit_test(test_operations_spare_and_empty_full_disks),
-        cmocka_unit_test(test_operations_group_grows_and_shrinks_by_order_only),
-        cmocka_unit_test(test_operations_drain_lasts_until_the_next_boot),
-        cmocka_unit_test(test_operations_sick_nodes_lead_only_where_all_are),
-        cmocka_unit_test(test_operations_drain_does_not_count_on_a_bad_disk),
-        cmocka_unit_test(test_operations_full_node_hands_over_even_to_slow_ones),
-        cmocka_unit_test(test_operations_fewer_voters_drop_the_bad_disks),
-        cmocka_unit_test(test_operations_cancel_a_move_to_a_removed_node),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

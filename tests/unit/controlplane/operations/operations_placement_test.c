@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Policies, the balance of replicas and leaders, and the rest after an order by hand.
 #include "controlplane/operations/operations_explain.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/operations/operations_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { FIRST = CATALOG_FIRST_DATA_SHARD };
 
@@ -24,8 +21,7 @@ static uint32_t mib_on(const struct world *world, uint32_t node, uint32_t shards
     return mib;
 }
 
-static void test_operations_one_node_becomes_six_and_comes_to_rest(void **state) {
-    (void)state;
+TEST(test_operations_one_node_becomes_six_and_comes_to_rest) {
     struct world *world = world_create("a");
     uint32_t share = 0;
     world_set(world, CATALOG_KEY_PLACEMENT_REST_MS, 20000);
@@ -54,8 +50,7 @@ static void test_operations_one_node_becomes_six_and_comes_to_rest(void **state)
     world_destroy(world);
 }
 
-static void test_operations_sizes_that_waver_move_nothing(void **state) {
-    (void)state;
+TEST(test_operations_sizes_that_waver_move_nothing) {
     struct world *world = world_create("aaaaaa");
     world_set(world, CATALOG_KEY_PLACEMENT_REST_MS, 0);
     world_keyspace(world, 120, 3);
@@ -71,8 +66,7 @@ static void test_operations_sizes_that_waver_move_nothing(void **state) {
 }
 
 // Four moves are decided in one round; each has to see those before it.
-static void test_operations_balance_counts_moves_under_way(void **state) {
-    (void)state;
+TEST(test_operations_balance_counts_moves_under_way) {
     struct world *world = world_create("a");
     world_keyspace(world, 3, 1);
     world_run(world, 130);
@@ -84,8 +78,7 @@ static void test_operations_balance_counts_moves_under_way(void **state) {
 }
 
 // A move would only turn the gap round.
-static void test_operations_shard_heavier_than_the_gap_stays(void **state) {
-    (void)state;
+TEST(test_operations_shard_heavier_than_the_gap_stays) {
     struct world *world = world_create("aa");
     world_keyspace(world, 3, 1);
     world_run(world, 300);
@@ -94,8 +87,7 @@ static void test_operations_shard_heavier_than_the_gap_stays(void **state) {
 }
 
 // The widest gap is that to node 2, and the policy wants it.
-static void test_operations_gap_of_a_policy_hides_no_other(void **state) {
-    (void)state;
+TEST(test_operations_gap_of_a_policy_hides_no_other) {
     struct world *world = world_create("a");
     world_keyspace(world, 12, 1);
     assert_int_equal(world_alter(world, &(struct catalog_policy){.voters = 1, .allowed = "a"}),
@@ -107,8 +99,7 @@ static void test_operations_gap_of_a_policy_hides_no_other(void **state) {
     world_destroy(world);
 }
 
-static void test_operations_follow_a_policy_and_keep_what_cannot_move(void **state) {
-    (void)state;
+TEST(test_operations_follow_a_policy_and_keep_what_cannot_move) {
     struct world *world = world_create("aabbccd");
     world_keyspace(world, 12, 3);
     world_run(world, 5);
@@ -142,8 +133,7 @@ static uint32_t faults_of(const char *regions, uint32_t voters, uint32_t bound) 
     return 2 * above + (counts[2] == 0);
 }
 
-static void test_operations_placement_equals_an_exhaustive_search(void **state) {
-    (void)state;
+TEST(test_operations_placement_equals_an_exhaustive_search) {
     static const char *const layouts[] = {"aaaaaaaa", "aaaaaaab", "aaaaaabc",
                                           "aaaabbbb", "aaabbbcc", "aaaaaacc"};
     for (uint32_t i = 0; i < 12; i++) {
@@ -166,8 +156,7 @@ static void test_operations_placement_equals_an_exhaustive_search(void **state) 
     }
 }
 
-static void test_operations_refuse_a_wrong_policy(void **state) {
-    (void)state;
+TEST(test_operations_refuse_a_wrong_policy) {
     static const struct catalog_policy wrong[] = {
         {.voters = 2},
         {.voters = 11},
@@ -186,8 +175,7 @@ static void test_operations_refuse_a_wrong_policy(void **state) {
     world_destroy(world);
 }
 
-static void test_operations_let_orders_by_hand_rest(void **state) {
-    (void)state;
+TEST(test_operations_let_orders_by_hand_rest) {
     struct world *world = world_create("aaa");
     world_keyspace(world, 9, 3);
     world_run(world, 200);
@@ -208,8 +196,7 @@ static void test_operations_let_orders_by_hand_rest(void **state) {
     world_destroy(world);
 }
 
-static void test_operations_switches_stop_each_part(void **state) {
-    (void)state;
+TEST(test_operations_switches_stop_each_part) {
     struct world *world = world_create("a");
     world_set(world, CATALOG_KEY_REPAIR, 0);
     world_set(world, CATALOG_KEY_BALANCE, 0);
@@ -228,8 +215,7 @@ static void test_operations_switches_stop_each_part(void **state) {
 
 // A late report can leave a shard with more members than one order holds. Only repair drops them.
 // Regression: rebalancing overflowed the target list with more than nine members.
-static void test_operations_balance_skips_a_shard_with_too_many_members(void **state) {
-    (void)state;
+TEST(test_operations_balance_skips_a_shard_with_too_many_members) {
     struct world *world = world_create("a");
     world_set(world, CATALOG_KEY_REPAIR, 0);
     world_set(world, CATALOG_KEY_PLACEMENT_REST_MS, 0);
@@ -278,8 +264,7 @@ static struct world *world_with_policy(const char *first, const char *later,
 }
 
 // Regression: the cooldown after a move hid a violated survival goal and delayed its fix.
-static void test_operations_restore_survival_when_a_region_returns(void **state) {
-    (void)state;
+TEST(test_operations_restore_survival_when_a_region_returns) {
     static const enum catalog_survive goals[] = {CATALOG_SURVIVE_REGION, CATALOG_SURVIVE_AUTO};
     for (uint32_t i = 0; i < 2; i++) {
         struct world *world =
@@ -296,8 +281,7 @@ static void test_operations_restore_survival_when_a_region_returns(void **state)
     }
 }
 
-static void test_operations_report_a_violation_on_every_node(void **state) {
-    (void)state;
+TEST(test_operations_report_a_violation_on_every_node) {
     struct world *world =
         world_with_policy("abc", "a", (struct catalog_policy){.survive = CATALOG_SURVIVE_REGION});
     world->nodes[3].down = true;
@@ -311,8 +295,7 @@ static void test_operations_report_a_violation_on_every_node(void **state) {
     world_destroy(world);
 }
 
-static void test_operations_undo_only_manual_moves_that_violate_the_goal(void **state) {
-    (void)state;
+TEST(test_operations_undo_only_manual_moves_that_violate_the_goal) {
     struct world *world = world_with_policy(
         "abc", "d", (struct catalog_policy){.survive = CATALOG_SURVIVE_REGION, .leaders = "c"});
     place_by_hand(world, 0x16);
@@ -328,8 +311,7 @@ static void test_operations_undo_only_manual_moves_that_violate_the_goal(void **
     world_destroy(world);
 }
 
-static void test_operations_auto_goal_counts_only_allowed_regions(void **state) {
-    (void)state;
+TEST(test_operations_auto_goal_counts_only_allowed_regions) {
     struct world *world = world_with_policy("aaa", "abc", (struct catalog_policy){.allowed = "a"});
     place_by_hand(world, 0x16);
     assert_false(world_says(world, OPERATIONS_KEYSPACE, 1, "shard"));
@@ -339,8 +321,7 @@ static void test_operations_auto_goal_counts_only_allowed_regions(void **state) 
 }
 
 // Regression: a new catalog leader took a partial repair for a manual move, and left it at that.
-static void test_operations_rest_keeps_extra_voters_but_not_too_few(void **state) {
-    (void)state;
+TEST(test_operations_rest_keeps_extra_voters_but_not_too_few) {
     struct world *world = world_create("a");
     world_keyspace(world, 1, 1);
     assert_int_equal(world_alter(world, &(struct catalog_policy){.voters = 5}), STATUS_OK);
@@ -362,8 +343,7 @@ static void test_operations_rest_keeps_extra_voters_but_not_too_few(void **state
     world_destroy(world);
 }
 
-static void test_operations_reduction_rests_although_a_learner_is_added(void **state) {
-    (void)state;
+TEST(test_operations_reduction_rests_although_a_learner_is_added) {
     struct world *world = world_with_policy("aaa", "", (struct catalog_policy){.voters = 3});
     place_by_hand(world, 0x2);
     const uint64_t epoch = catalog_shard(world->catalog, (struct shard_id){FIRST})->config_epoch;
@@ -376,8 +356,7 @@ static void test_operations_reduction_rests_although_a_learner_is_added(void **s
 }
 
 // Regression: each repair restarted the cooldown.
-static void test_operations_repair_does_not_renew_a_rest(void **state) {
-    (void)state;
+TEST(test_operations_repair_does_not_renew_a_rest) {
     struct world *world = world_with_policy("aac", "aa", (struct catalog_policy){.leaders = "c"});
     world_set(world, CATALOG_KEY_PLACEMENT_REST_MS, 100000);
     place_by_hand(world, 0x1a);
@@ -392,8 +371,7 @@ static void test_operations_repair_does_not_renew_a_rest(void **state) {
 }
 
 // All shards need node 4 for their leader, but the last one also needs it to survive.
-static void test_operations_restore_survival_before_other_policy_moves(void **state) {
-    (void)state;
+TEST(test_operations_restore_survival_before_other_policy_moves) {
     struct world *world = world_create("abc");
     world_keyspace(world, 20, 3);
     world_join(world, "d");
@@ -408,8 +386,7 @@ static void test_operations_restore_survival_before_other_policy_moves(void **st
 }
 
 // Regression: a mistyped region was accepted silently and stopped all repairs.
-static void test_operations_repair_in_place_under_an_unknown_region(void **state) {
-    (void)state;
+TEST(test_operations_repair_in_place_under_an_unknown_region) {
     struct world *world = world_with_policy("aaa", "bca", (struct catalog_policy){.allowed = "x"});
     world->nodes[3].down = true;
     world_run(world, 30);
@@ -419,8 +396,7 @@ static void test_operations_repair_in_place_under_an_unknown_region(void **state
     world_destroy(world);
 }
 
-static void test_operations_list_a_shard_that_is_too_large(void **state) {
-    (void)state;
+TEST(test_operations_list_a_shard_that_is_too_large) {
     struct world *world = world_with_policy("aaa", "", (struct catalog_policy){0});
     assert_false(world_says(world, OPERATIONS_ALL, 0, "ranges.size_max_mb"));
     world->shards[FIRST].mib = 600;
@@ -438,8 +414,7 @@ static enum catalog_survive goal_missed_by_catalogue(const struct world *world) 
 }
 
 // Regression: a catalog quorum in one region went unreported, and its repair waited 30 s.
-static void test_operations_report_and_repair_an_exposed_catalogue(void **state) {
-    (void)state;
+TEST(test_operations_report_and_repair_an_exposed_catalogue) {
     struct world *world =
         world_with_policy("abc", "a", (struct catalog_policy){.survive = CATALOG_SURVIVE_REGION});
     world->nodes[3].down = true;
@@ -454,8 +429,7 @@ static void test_operations_report_and_repair_an_exposed_catalogue(void **state)
 }
 
 // Regression: the catalog's group could grow until one region held its quorum.
-static void test_operations_catalogue_grows_only_if_it_still_survives(void **state) {
-    (void)state;
+TEST(test_operations_catalogue_grows_only_if_it_still_survives) {
     struct world *world = world_with_policy("abc", "aa", (struct catalog_policy){0});
     assert_int_equal(world_voters(world, SHARD_CATALOG.v), 0xe);
     world_join(world, "b");
@@ -467,8 +441,7 @@ static void test_operations_catalogue_grows_only_if_it_still_survives(void **sta
 
 // Regression: the replacement of a lost voter waited for catalog.grow_after_ms. It then took the
 // first node that was old enough, which could give one region the quorum.
-static void test_operations_catalogue_replaces_a_lost_voter_at_once(void **state) {
-    (void)state;
+TEST(test_operations_catalogue_replaces_a_lost_voter_at_once) {
     struct world *world = world_with_policy("abc", "a", (struct catalog_policy){0});
     world_set(world, CATALOG_KEY_CATALOG_VOTERS_MAX, 3);
     world_set(world, CATALOG_KEY_CATALOG_REPLACE_AFTER_MS, 10000);
@@ -483,8 +456,7 @@ static void test_operations_catalogue_replaces_a_lost_voter_at_once(void **state
 }
 
 // Regression: a repair could prefer a slow disk to a healthy one.
-static void test_operations_repair_prefers_a_healthy_disk(void **state) {
-    (void)state;
+TEST(test_operations_repair_prefers_a_healthy_disk) {
     struct world *world = world_with_policy("aab", "ba", (struct catalog_policy){.leaders = "b"});
     world->nodes[4].health.sickness = OPERATIONS_SICK_DISK;
     world->nodes[3].down = true;
@@ -497,8 +469,7 @@ static void test_operations_repair_prefers_a_healthy_disk(void **state) {
 }
 
 // Regression: `keyspace show` reported "ok" without a quorum.
-static void test_operations_report_unfit_voters_and_a_lost_quorum(void **state) {
-    (void)state;
+TEST(test_operations_report_unfit_voters_and_a_lost_quorum) {
     struct world *world = world_with_policy("aaa", "", (struct catalog_policy){0});
     world_set(world, CATALOG_KEY_NODES_DEAD_AFTER_MS, 300000);
     world->nodes[2].health.sickness = OPERATIONS_SICK_DISK;
@@ -514,44 +485,10 @@ static void test_operations_report_unfit_voters_and_a_lost_quorum(void **state) 
     world_destroy(world);
 }
 
-static void test_operations_list_known_regions_after_a_typo(void **state) {
-    (void)state;
+TEST(test_operations_list_known_regions_after_a_typo) {
     struct world *world = world_with_policy("aab", "", (struct catalog_policy){.leaders = "x,y"});
     assert_true(world_says(world, OPERATIONS_ALL, 0, "region \"x\"; known regions: a, b\n"));
     assert_true(world_says(world, OPERATIONS_KEYSPACE, 1, "region \"x\" or \"y\";"));
     assert_false(world_says(world, OPERATIONS_KEYSPACE, 1, "add a node"));
     world_destroy(world);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_operations_one_node_becomes_six_and_comes_to_rest),
-        cmocka_unit_test(test_operations_sizes_that_waver_move_nothing),
-        cmocka_unit_test(test_operations_balance_counts_moves_under_way),
-        cmocka_unit_test(test_operations_shard_heavier_than_the_gap_stays),
-        cmocka_unit_test(test_operations_gap_of_a_policy_hides_no_other),
-        cmocka_unit_test(test_operations_follow_a_policy_and_keep_what_cannot_move),
-        cmocka_unit_test(test_operations_placement_equals_an_exhaustive_search),
-        cmocka_unit_test(test_operations_refuse_a_wrong_policy),
-        cmocka_unit_test(test_operations_let_orders_by_hand_rest),
-        cmocka_unit_test(test_operations_switches_stop_each_part),
-        cmocka_unit_test(test_operations_balance_skips_a_shard_with_too_many_members),
-        cmocka_unit_test(test_operations_restore_survival_when_a_region_returns),
-        cmocka_unit_test(test_operations_report_a_violation_on_every_node),
-        cmocka_unit_test(test_operations_undo_only_manual_moves_that_violate_the_goal),
-        cmocka_unit_test(test_operations_auto_goal_counts_only_allowed_regions),
-        cmocka_unit_test(test_operations_rest_keeps_extra_voters_but_not_too_few),
-        cmocka_unit_test(test_operations_reduction_rests_although_a_learner_is_added),
-        cmocka_unit_test(test_operations_repair_does_not_renew_a_rest),
-        cmocka_unit_test(test_operations_restore_survival_before_other_policy_moves),
-        cmocka_unit_test(test_operations_repair_in_place_under_an_unknown_region),
-        cmocka_unit_test(test_operations_list_a_shard_that_is_too_large),
-        cmocka_unit_test(test_operations_report_and_repair_an_exposed_catalogue),
-        cmocka_unit_test(test_operations_catalogue_grows_only_if_it_still_survives),
-        cmocka_unit_test(test_operations_catalogue_replaces_a_lost_voter_at_once),
-        cmocka_unit_test(test_operations_repair_prefers_a_healthy_disk),
-        cmocka_unit_test(test_operations_report_unfit_voters_and_a_lost_quorum),
-        cmocka_unit_test(test_operations_list_known_regions_after_a_typo),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Read replicas by policy.
 #include "controlplane/operations/operations_explain.h"
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/operations/operations_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define NODE(id) (1U << (id))
 enum { FIRST = CATALOG_FIRST_DATA_SHARD };
@@ -21,6 +17,8 @@ static int teardown(void **state) {
     world_destroy(world);
     return 0;
 }
+
+TEST_FIXTURE(NULL, teardown);
 
 static enum status alter(struct catalog_policy policy) {
     const uint16_t sets = CATALOG_POLICY_VOTERS | CATALOG_POLICY_SURVIVE | CATALOG_POLICY_ALLOWED |
@@ -85,8 +83,7 @@ static bool says(const char *words) {
     return world_says(world, OPERATIONS_SHARD, FIRST, words);
 }
 
-static void test_only_regions_without_a_voter_get_a_learner(void **state) {
-    (void)state;
+TEST(test_only_regions_without_a_voter_get_a_learner) {
     create("bbcd", 1, (struct catalog_policy){.allowed = "a", .readers = "a,b,c"});
     assert_int_equal(world_voters(world, FIRST), 0xe);
     assert_int_equal(learners(), NODE(4) | NODE(6));
@@ -96,8 +93,7 @@ static void test_only_regions_without_a_voter_get_a_learner(void **state) {
     assert_int_equal(audit().regions.count + audit().readers.count, 0);
 }
 
-static void test_a_lost_read_replica_is_replaced_in_its_region(void **state) {
-    (void)state;
+TEST(test_a_lost_read_replica_is_replaced_in_its_region) {
     create("bbbc", 1, (struct catalog_policy){.allowed = "a", .readers = "b"});
     world->nodes[4].down = true;
     world_run(world, 60);
@@ -116,8 +112,7 @@ static void test_a_lost_read_replica_is_replaced_in_its_region(void **state) {
     assert_int_equal(learners(), NODE(4));
 }
 
-static void test_roles_change_without_a_copy(void **state) {
-    (void)state;
+TEST(test_roles_change_without_a_copy) {
     create("bbcc", 1, (struct catalog_policy){.allowed = "a", .readers = "b,c"});
     const uint32_t before = learners();
     follow((struct catalog_policy){.survive = CATALOG_SURVIVE_REGION, .readers = "b,c"});
@@ -127,8 +122,7 @@ static void test_roles_change_without_a_copy(void **state) {
     assert_int_equal(learners(), before);
 }
 
-static void test_removing_a_read_region_spares_manual_learners(void **state) {
-    (void)state;
+TEST(test_removing_a_read_region_spares_manual_learners) {
     create("bc", 1, (struct catalog_policy){.survive = CATALOG_SURVIVE_NODE, .readers = "b"});
     place(0xe, NODE(4) | NODE(5));
     follow((struct catalog_policy){.survive = CATALOG_SURVIVE_NODE});
@@ -137,8 +131,7 @@ static void test_removing_a_read_region_spares_manual_learners(void **state) {
     assert_int_equal(learners(), NODE(4) | NODE(5));
 }
 
-static void test_voters_move_before_a_read_replica_is_added(void **state) {
-    (void)state;
+TEST(test_voters_move_before_a_read_replica_is_added) {
     create("ab", 1, (struct catalog_policy){.allowed = "a"});
     assert_int_equal(world_state(world, 3, CATALOG_NODE_LEAVING), STATUS_OK);
     assert_int_equal(alter((struct catalog_policy){.allowed = "a", .readers = "b"}), STATUS_OK);
@@ -148,8 +141,7 @@ static void test_voters_move_before_a_read_replica_is_added(void **state) {
     assert_int_equal(learners(), NODE(5));
 }
 
-static void test_read_replicas_are_rebalanced_within_their_region(void **state) {
-    (void)state;
+TEST(test_read_replicas_are_rebalanced_within_their_region) {
     create("b", 12, (struct catalog_policy){.survive = CATALOG_SURVIVE_NODE, .readers = "b"});
     assert_int_equal(world_holds(world, 4), 12);
     world_join(world, "b");
@@ -162,8 +154,7 @@ static void test_read_replicas_are_rebalanced_within_their_region(void **state) 
     assert_int_equal(world->moves, moves);
 }
 
-static void test_what_cannot_be_placed_is_explained(void **state) {
-    (void)state;
+TEST(test_what_cannot_be_placed_is_explained) {
     create("bcdefgh", 1, (struct catalog_policy){.allowed = "a", .readers = "x,b"});
     assert_int_equal(learners(), NODE(4));
     assert_true(says("no node is in region \"x\""));
@@ -171,8 +162,7 @@ static void test_what_cannot_be_placed_is_explained(void **state) {
     assert_true(says("read region h has no replica; a shard can have at most 9"));
 }
 
-static void test_read_fields_are_validated_and_need_their_version(void **state) {
-    (void)state;
+TEST(test_read_fields_are_validated_and_need_their_version) {
     world = world_create_at("a", CLUSTER_VERSION_10);
     world_keyspace(world, 1, 1);
     assert_int_equal(alter((struct catalog_policy){0}), STATUS_FAILED_PRECONDITION);
@@ -185,18 +175,4 @@ static void test_read_fields_are_validated_and_need_their_version(void **state) 
     world_run(world, 1);
     assert_string_equal(catalog_keyspace_by_id(world->copy, 1)->policy.readers, "b");
     assert_int_equal(catalog_keyspace_by_id(world->copy, 1)->policy.max_read_age_ms, 1000);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_only_regions_without_a_voter_get_a_learner, teardown),
-        cmocka_unit_test_teardown(test_a_lost_read_replica_is_replaced_in_its_region, teardown),
-        cmocka_unit_test_teardown(test_roles_change_without_a_copy, teardown),
-        cmocka_unit_test_teardown(test_removing_a_read_region_spares_manual_learners, teardown),
-        cmocka_unit_test_teardown(test_voters_move_before_a_read_replica_is_added, teardown),
-        cmocka_unit_test_teardown(test_read_replicas_are_rebalanced_within_their_region, teardown),
-        cmocka_unit_test_teardown(test_what_cannot_be_placed_is_explained, teardown),
-        cmocka_unit_test_teardown(test_read_fields_are_validated_and_need_their_version, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

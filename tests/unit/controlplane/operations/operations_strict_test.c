@@ -1,12 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Where the leaders of a strict keyspace go if it names no leader regions, and once it does.
+#include "tests/lib/test.h"
 #include "tests/unit/controlplane/operations/operations_world.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 enum { FIRST = CATALOG_FIRST_DATA_SHARD, SHARDS = 12, HOUR = 3600, FAR_MS = 80 };
 
@@ -33,8 +28,9 @@ static int teardown(void **state) {
     return 0;
 }
 
-static void test_leaders_follow_the_first_shard_and_stay(void **state) {
-    (void)state;
+TEST_FIXTURE(NULL, teardown);
+
+TEST(test_leaders_follow_the_first_shard_and_stay) {
     start(SHARD_STRICT_TAG, FAR_MS);
     assert_int_equal(led_near_first(), SHARDS);
     const uint32_t former = world->shards[FIRST].leader;
@@ -49,15 +45,13 @@ static void test_leaders_follow_the_first_shard_and_stay(void **state) {
     assert_int_equal(world->handovers, 0);
 }
 
-static void test_leaders_spread_over_regions_that_are_near(void **state) {
-    (void)state;
+TEST(test_leaders_spread_over_regions_that_are_near) {
     start(SHARD_STRICT_TAG, 2);
     assert_in_range(led_near_first(), 1, SHARDS / 2);
 }
 
 // Regression: a busy moment looked like distance, so the leaders gathered and then spread again.
-static void test_leaders_stay_during_a_short_delay(void **state) {
-    (void)state;
+TEST(test_leaders_stay_during_a_short_delay) {
     start(SHARD_STRICT_TAG, 2);
     world->handovers = 0;
     for (uint32_t i = 0; i < 10; i++) {
@@ -69,15 +63,13 @@ static void test_leaders_stay_during_a_short_delay(void **state) {
     assert_int_equal(world->handovers, 0);
 }
 
-static void test_leaders_of_an_ordinary_keyspace_spread(void **state) {
-    (void)state;
+TEST(test_leaders_of_an_ordinary_keyspace_spread) {
     start(0, FAR_MS);
     assert_in_range(led_near_first(), 1, SHARDS / 2);
 }
 
 // Regression: a transfer and a policy of the same second looked like an operator's override.
-static void test_a_new_policy_moves_a_leader_that_has_just_arrived(void **state) {
-    (void)state;
+TEST(test_a_new_policy_moves_a_leader_that_has_just_arrived) {
     world = world_create_at("abc", CLUSTER_VERSION_MAX);
     world_keyspace(world, 1, 3);
     world_run(world, HOUR);
@@ -89,15 +81,4 @@ static void test_a_new_policy_moves_a_leader_that_has_just_arrived(void **state)
     assert_int_equal(world_alter(world, &policy), STATUS_OK);
     world_run(world, 30);
     assert_int_equal(world->shards[FIRST].leader, former);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_leaders_follow_the_first_shard_and_stay, teardown),
-        cmocka_unit_test_teardown(test_leaders_spread_over_regions_that_are_near, teardown),
-        cmocka_unit_test_teardown(test_leaders_stay_during_a_short_delay, teardown),
-        cmocka_unit_test_teardown(test_leaders_of_an_ordinary_keyspace_spread, teardown),
-        cmocka_unit_test_teardown(test_a_new_policy_moves_a_leader_that_has_just_arrived, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

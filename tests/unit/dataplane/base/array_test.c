@@ -1,14 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "dataplane/base/array.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 // Goal: at every size, the search finds the first of equal elements, and growth keeps them all.
-static void test_array_is_searchable_at_every_size(void **state) {
-    (void)state;
+TEST(test_array_is_searchable_at_every_size) {
     uint32_t *items = NULL;
     uint32_t capacity = 0;
     for (uint32_t count = 0; count < 40; count++) {
@@ -23,9 +19,4 @@ static void test_array_is_searchable_at_every_size(void **state) {
     }
     assert_int_equal(capacity, 40);
     mem_free(items);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_array_is_searchable_at_every_size)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

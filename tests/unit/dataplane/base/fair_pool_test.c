@@ -2,13 +2,9 @@
 #include "dataplane/base/fair_pool.h"
 
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { CAPACITY = 640, OWNERS = 40 };
 
@@ -19,8 +15,7 @@ static uint64_t fill(struct fair_pool *pool, uint64_t owner) {
     return fair_pool_held(pool, owner);
 }
 
-static void test_a_full_pool_admits_light_owners(void **state) {
-    (void)state;
+TEST(test_a_full_pool_admits_light_owners) {
     struct fair_pool pool = {.capacity = CAPACITY};
     assert_int_equal(fill(&pool, 100), CAPACITY);
     for (uint64_t owner = 0; owner < 8; owner++) {
@@ -34,8 +29,7 @@ static void test_a_full_pool_admits_light_owners(void **state) {
     fair_pool_deinit(&pool);
 }
 
-static void test_reserves_outlast_the_headroom(void **state) {
-    (void)state;
+TEST(test_reserves_outlast_the_headroom) {
     for (uint32_t capacity = 1; capacity <= CAPACITY; capacity++) {
         struct fair_pool pool = {.capacity = capacity};
         for (uint64_t owner = 0; fill(&pool, owner) > 0; owner++) {}
@@ -46,8 +40,7 @@ static void test_reserves_outlast_the_headroom(void **state) {
     }
 }
 
-static void test_an_empty_pool_or_reserve_admits_any_amount(void **state) {
-    (void)state;
+TEST(test_an_empty_pool_or_reserve_admits_any_amount) {
     struct fair_pool pool = {.capacity = 1};
     assert_true(fair_pool_take(&pool, 1, CAPACITY));
     assert_false(fair_pool_take(&pool, 2, CAPACITY));
@@ -56,8 +49,7 @@ static void test_an_empty_pool_or_reserve_admits_any_amount(void **state) {
     fair_pool_deinit(&pool);
 }
 
-static void test_an_overdraft_leaves_the_headroom_to_others(void **state) {
-    (void)state;
+TEST(test_an_overdraft_leaves_the_headroom_to_others) {
     struct fair_pool pool = {.capacity = CAPACITY};
     fair_pool_charge(&pool, 1, UINT64_C(2) * CAPACITY);
     assert_true(fair_pool_take(&pool, 2, CAPACITY / 8));
@@ -65,8 +57,7 @@ static void test_an_overdraft_leaves_the_headroom_to_others(void **state) {
     fair_pool_deinit(&pool);
 }
 
-static void test_holdings_match_a_model(void **state) {
-    (void)state;
+TEST(test_holdings_match_a_model) {
     struct fair_pool pool = {.capacity = OWNERS};
     uint64_t held[OWNERS] = {0};
     struct prng prng;
@@ -84,15 +75,4 @@ static void test_holdings_match_a_model(void **state) {
         assert_true(pool.used <= fair_pool_slots(OWNERS));
     }
     fair_pool_deinit(&pool);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_full_pool_admits_light_owners),
-        cmocka_unit_test(test_reserves_outlast_the_headroom),
-        cmocka_unit_test(test_an_empty_pool_or_reserve_admits_any_amount),
-        cmocka_unit_test(test_an_overdraft_leaves_the_headroom_to_others),
-        cmocka_unit_test(test_holdings_match_a_model),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,14 +3,11 @@
 #include "dataplane/base/tables.h"
 
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { ITEMS = 300, STEPS = 20000, PHASE = 2500, KEY_SIZE_MAX = 20 };
 
@@ -65,8 +62,7 @@ static void model_remove(struct model *self, size_t at) {
     memmove(&self->order[at], &self->order[at + 1], (self->count-- - at) * sizeof(struct item *));
 }
 
-static void test_tables_hash_table_matches_the_model(void **state) {
-    (void)state;
+TEST(test_tables_hash_table_matches_the_model) {
     struct model model;
     model_init(&model);
     struct item *head = NULL;
@@ -97,8 +93,7 @@ static void test_tables_hash_table_matches_the_model(void **state) {
     assert_ptr_equal(model.order[0]->hh.next, model.order[1]);
 }
 
-static void test_tables_doubly_linked_list_matches_the_model(void **state) {
-    (void)state;
+TEST(test_tables_doubly_linked_list_matches_the_model) {
     struct model model;
     model_init(&model);
     struct item *head = NULL;
@@ -128,8 +123,7 @@ static void test_tables_doubly_linked_list_matches_the_model(void **state) {
     }
 }
 
-static void test_tables_singly_linked_list_matches_the_model(void **state) {
-    (void)state;
+TEST(test_tables_singly_linked_list_matches_the_model) {
     struct model model;
     model_init(&model);
     struct item *head = NULL;
@@ -153,13 +147,4 @@ static void test_tables_singly_linked_list_matches_the_model(void **state) {
         LL_SEARCH_SCALAR(head, found, size, item->size);
         assert_ptr_equal(found, expected);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_tables_hash_table_matches_the_model),
-        cmocka_unit_test(test_tables_doubly_linked_list_matches_the_model),
-        cmocka_unit_test(test_tables_singly_linked_list_matches_the_model),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

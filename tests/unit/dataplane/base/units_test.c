@@ -2,12 +2,10 @@
 // Durations and sizes: accepted spellings, rejected ones with their reason, and formatting.
 #include "dataplane/base/units.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/lib/test.h"
+
 #include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 struct example {
     const char *text;
@@ -31,8 +29,7 @@ static void assert_rejected(const char *text, struct units_range range, const ch
     if (strstr(err.message, reason) == NULL) { fail_msg("%s", err.message); }
 }
 
-static void test_units_parse_converts_exactly(void **state) {
-    (void)state;
+TEST(test_units_parse_converts_exactly) {
     static const struct example examples[] = {
         {"250", UNITS_MS, 250},          {"010", UNITS_MIB, 10},
         {"1.001s", UNITS_MS, 1001},      {"1h30m", UNITS_SECONDS, 5400},
@@ -47,8 +44,7 @@ static void test_units_parse_converts_exactly(void **state) {
     }
 }
 
-static void test_units_parse_says_what_is_wrong(void **state) {
-    (void)state;
+TEST(test_units_parse_says_what_is_wrong) {
     const struct units_range time = {.unit = UNITS_MS, .min = 1, .max = 3600000};
     const struct units_range size = {.unit = UNITS_MIB, .max = UINT64_MAX, .needs_unit = true};
     static const char *const malformed[] = {"",    "s",    "-1s", "+1s", " 1s",    "1 s",     "1.s",
@@ -74,8 +70,7 @@ static void test_units_parse_says_what_is_wrong(void **state) {
     assert_rejected("16777217TiB", size, "out of range");
 }
 
-static void test_units_format_is_read_back(void **state) {
-    (void)state;
+TEST(test_units_format_is_read_back) {
     static const struct example examples[] = {
         {"0s", UNITS_SECONDS, 0},
         {"1500ms", UNITS_MS, 1500},
@@ -97,8 +92,7 @@ static void test_units_format_is_read_back(void **state) {
     }
 }
 
-static void test_units_measurements_use_a_readable_unit(void **state) {
-    (void)state;
+TEST(test_units_measurements_use_a_readable_unit) {
     char text[UNITS_TEXT_SIZE];
     assert_string_equal(units_format_duration(999, text), "999 ns");
     assert_string_equal(units_format_duration(12300, text), "12.3 us");
@@ -110,14 +104,4 @@ static void test_units_measurements_use_a_readable_unit(void **state) {
     assert_string_equal(units_format_size(512, text), "512 B");
     assert_string_equal(units_format_size(3565158, text), "3.4 MiB");
     assert_string_equal(units_format_size(UINT64_MAX, text), "16.0 EiB");
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_units_parse_converts_exactly),
-        cmocka_unit_test(test_units_parse_says_what_is_wrong),
-        cmocka_unit_test(test_units_format_is_read_back),
-        cmocka_unit_test(test_units_measurements_use_a_readable_unit),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

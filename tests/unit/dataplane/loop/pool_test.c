@@ -3,15 +3,12 @@
 // the end.
 #include "dataplane/loop/pool.h"
 
+#include "tests/lib/test.h"
+
 #include <pthread.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <sys/resource.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 enum { JOBS = 200, ROUNDS = 20 };
 
@@ -79,8 +76,7 @@ static enum status submit(struct counted *self, enum job_rank rank, void (*run)(
     return jobs_submit(pool_jobs(pool), &self->job);
 }
 
-static void test_each_job_comes_back_once(void **state) {
-    (void)state;
+TEST(test_each_job_comes_back_once) {
     static struct counted jobs[JOBS];
     open_pool(3, JOBS);
     awaited = JOBS;
@@ -99,8 +95,7 @@ static void test_each_job_comes_back_once(void **state) {
     }
 }
 
-static void test_cached_job_passes_disk_reads_at_the_priority_of_the_loop(void **state) {
-    (void)state;
+TEST(test_cached_job_passes_disk_reads_at_the_priority_of_the_loop) {
     static struct counted endless;
     static struct counted cached;
     open_pool(1, 1);
@@ -117,8 +112,7 @@ static void test_cached_job_passes_disk_reads_at_the_priority_of_the_loop(void *
     loop_destroy(loop);
 }
 
-static void test_short_job_passes_long_ones_and_the_end_brings_those_back(void **state) {
-    (void)state;
+TEST(test_short_job_passes_long_ones_and_the_end_brings_those_back) {
     static struct counted endless;
     static struct counted waiting;
     static struct counted refused;
@@ -164,8 +158,7 @@ static void freeze_and_go_on(struct job *job) {
 // Goal: an idle thread that gets no processor, as one of low priority on a busy machine, holds up
 // neither the loop nor a job. A signal's handler stands for that.
 // Regression: submitting a job blocked the loop on an idle low-priority thread.
-static void test_jobs_pass_an_idle_thread_that_does_not_run(void **state) {
-    (void)state;
+TEST(test_jobs_pass_an_idle_thread_that_does_not_run) {
     static struct counted counted = {
         .job = {.run = run_counted, .done = freeze_and_go_on, .rank = JOB_LONG}, .rounds = ROUNDS};
     assert_int_equal(sigaction(SIGUSR1, &(struct sigaction){.sa_handler = freeze}, NULL), 0);
@@ -177,16 +170,4 @@ static void test_jobs_pass_an_idle_thread_that_does_not_run(void **state) {
     assert_int_equal(counted.done, ROUNDS);
     pool_destroy(pool);
     loop_destroy(loop);
-}
-
-#define TEST(function) cmocka_unit_test(function)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_each_job_comes_back_once),
-        TEST(test_cached_job_passes_disk_reads_at_the_priority_of_the_loop),
-        TEST(test_short_job_passes_long_ones_and_the_end_brings_those_back),
-        TEST(test_jobs_pass_an_idle_thread_that_does_not_run),
-    };
-    return cmocka_run_group_tests_name("pool", tests, NULL, NULL);
 }

@@ -1,12 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a proposal has waited for: the leader's own sync, or a follower's answer.
+#include "tests/lib/test.h"
 #include "tests/unit/dataplane/replica/replica_cluster.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 enum { KEPT_MAX = 64 };
 
@@ -49,8 +44,7 @@ static void propose_unsynced(struct cluster *cluster, struct write *out) {
 }
 
 // Regression: a follower's ack of a later entry made a slow sync look like replication.
-static void test_each_proposal_of_a_turn_has_its_own_cause(void **state) {
-    (void)state;
+TEST(test_each_proposal_of_a_turn_has_its_own_cause) {
     struct cluster *cluster = cluster_create(1, CLUSTER_NODES);
     cluster_run(cluster, 1000);
     struct write first;
@@ -69,11 +63,4 @@ static void test_each_proposal_of_a_turn_has_its_own_cause(void **state) {
     assert_true(first.waited_for_disk);
     assert_false(second.waited_for_disk);
     cluster_destroy(cluster);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_proposal_of_a_turn_has_its_own_cause),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,14 +6,11 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/replica/replica_resign.h"
+#include "tests/lib/test.h"
 #include "tests/unit/dataplane/replica/replica_cluster.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { SHARDS = 24, LARGE = 256 << 10 };
 
@@ -48,6 +45,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static void set_debt(struct cluster *cluster, uint32_t node, uint32_t data, uint32_t log) {
     debts[node - 1] = (struct replica_debts){.data = data, .log = log};
     cluster_run(cluster, 40);
@@ -79,7 +78,7 @@ static struct replica_frontiers frontiers(struct cluster *cluster, uint32_t node
     return out;
 }
 
-static void test_replica_debt_of_either_store_refuses_large_writes_only(void **state) {
+TEST(test_replica_debt_of_either_store_refuses_large_writes_only) {
     struct cluster *cluster = *state;
     for (uint32_t log = 0; log < 2; log++) {
         set_debt(cluster, 1, log ? 0 : 950, log ? 1500 : 0);
@@ -105,7 +104,7 @@ static bool second_is_refused(struct cluster *cluster) {
 }
 
 // A tenth of a second is admitted at once: 2 writes at the least pace, 7 at 16 MiB/s.
-static void test_replica_debt_paces_by_what_followers_took_too(void **state) {
+TEST(test_replica_debt_paces_by_what_followers_took_too) {
     struct cluster *cluster = *state;
     for (uint32_t i = 0; i < 200; i++) {
         assert_int_equal(propose(cluster, 1, LARGE, REPLICA_PACE_WHOLE), STATUS_OK);
@@ -128,7 +127,7 @@ static bool gives_away_but_stays(struct cluster *cluster, enum raft_reason reaso
     return stays;
 }
 
-static void test_replica_debt_keeps_a_slow_disk_from_handing_over_to_the_burdened(void **state) {
+TEST(test_replica_debt_keeps_a_slow_disk_from_handing_over_to_the_burdened) {
     struct cluster *cluster = *state;
     replica_table_set_disk_lags(cluster->nodes[1].table, true);
     cluster_run(cluster, 100);
@@ -146,7 +145,7 @@ static void test_replica_debt_keeps_a_slow_disk_from_handing_over_to_the_burdene
     assert_int_equal(cluster_led(cluster, 3), 2 * SHARDS / 3);
 }
 
-static void test_replica_debt_of_others_does_not_keep_a_wrong_clock_leading(void **state) {
+TEST(test_replica_debt_of_others_does_not_keep_a_wrong_clock_leading) {
     struct cluster *cluster = *state;
     set_debt(cluster, 2, 600, 0);
     set_debt(cluster, 3, 600, 0);
@@ -155,7 +154,7 @@ static void test_replica_debt_of_others_does_not_keep_a_wrong_clock_leading(void
     assert_int_equal(cluster_led(cluster, 1), 0);
 }
 
-static void test_replica_debt_of_a_follower_slows_until_it_resigns(void **state) {
+TEST(test_replica_debt_of_a_follower_slows_until_it_resigns) {
     struct cluster *cluster = *state;
     set_debt(cluster, 3, 990, 0);
     assert_true(second_is_refused(cluster));
@@ -165,8 +164,7 @@ static void test_replica_debt_of_a_follower_slows_until_it_resigns(void **state)
     assert_false(second_is_refused(cluster));
 }
 
-static void test_replica_debt_of_a_stranger_slows_nothing(void **state) {
-    (void)state;
+TEST_WITH(test_replica_debt_of_a_stranger_slows_nothing, NULL, NULL) {
     struct cluster *cluster = create(2);
     replica_table_add_peer(cluster->nodes[0].table, (struct node_id){3});
     replica_table_add_peer(cluster->nodes[2].table, (struct node_id){1});
@@ -176,7 +174,7 @@ static void test_replica_debt_of_a_stranger_slows_nothing(void **state) {
     cluster_destroy(cluster);
 }
 
-static void test_replica_debt_is_not_told_below_version_10(void **state) {
+TEST(test_replica_debt_is_not_told_below_version_10) {
     static const uint32_t version = CLUSTER_VERSION_9;
     struct cluster *cluster = *state;
     cluster->nodes[2].env.cluster_version = &version;
@@ -201,7 +199,7 @@ static bool reads_past_its_store(struct cluster *cluster, uint32_t node) {
     return !hlc_before(read.timestamp, written);
 }
 
-static void test_replica_debt_stalled_leader_reads_below_what_waits(void **state) {
+TEST(test_replica_debt_stalled_leader_reads_below_what_waits) {
     struct cluster *cluster = *state;
     assert_int_equal(cluster_put(cluster, 0), STATUS_OK);  // renews the ceiling
     assert_false(reads_past_its_store(cluster, 1));
@@ -211,7 +209,7 @@ static void test_replica_debt_stalled_leader_reads_below_what_waits(void **state
     assert_int_equal(cluster_led(cluster, 1), SHARDS / CLUSTER_NODES);
 }
 
-static void test_replica_debt_stalled_follower_closes_only_what_it_applied(void **state) {
+TEST(test_replica_debt_stalled_follower_closes_only_what_it_applied) {
     struct cluster *cluster = *state;
     assert_int_equal(cluster_put(cluster, 0), STATUS_OK);
     assert_false(reads_past_its_store(cluster, 3));
@@ -220,7 +218,7 @@ static void test_replica_debt_stalled_follower_closes_only_what_it_applied(void 
     assert_false(hlc_before(frontiers(cluster, 3).closed, latest));
 }
 
-static void test_replica_debt_stall_of_a_second_ends_leaderships(void **state) {
+TEST(test_replica_debt_stall_of_a_second_ends_leaderships) {
     struct cluster *cluster = *state;
     set_debt(cluster, 1, 1000, 0);
     cluster_run(cluster, 900);
@@ -246,7 +244,7 @@ static uint64_t applied_sum(const struct cluster_node *node) {
     return sum;
 }
 
-static void test_replica_debt_backlog_is_applied_over_several_turns(void **state) {
+TEST(test_replica_debt_backlog_is_applied_over_several_turns) {
     struct cluster *cluster = *state;
     struct cluster_node *node = &cluster->nodes[2];
     set_debt(cluster, 3, 1000, 0);
@@ -267,7 +265,7 @@ static void test_replica_debt_backlog_is_applied_over_several_turns(void **state
     assert_int_equal(applied_sum(node) - before, 40);
 }
 
-static void test_replica_debt_full_buffer_pauses_applying_without_throttling(void **state) {
+TEST(test_replica_debt_full_buffer_pauses_applying_without_throttling) {
     struct cluster *cluster = *state;
     debts[0].buffer_full = true;
     cluster_run(cluster, 40);
@@ -298,7 +296,7 @@ static struct cluster *create_with_backlog(void) {
     return cluster;
 }
 
-static void test_replica_debt_turn_is_limited_without_a_stall(void **state) {
+TEST_WITH(test_replica_debt_turn_is_limited_without_a_stall, NULL, teardown) {
     struct cluster *cluster = *state = create_with_backlog();
     assert_int_equal(answered, 2);
     assert_true(replica_table_deadline_ns(cluster->nodes[0].table) <= cluster->now_ns);
@@ -306,7 +304,7 @@ static void test_replica_debt_turn_is_limited_without_a_stall(void **state) {
     assert_int_equal(answered, 41);
 }
 
-static void test_replica_debt_busy_shard_shares_the_turns(void **state) {
+TEST_WITH(test_replica_debt_busy_shard_shares_the_turns, NULL, teardown) {
     struct cluster *cluster = *state = create_with_backlog();
     const uint64_t before = cluster->nodes[0].applied[1];
     for (uint32_t turn = 0; turn < 2; turn++) {
@@ -315,25 +313,4 @@ static void test_replica_debt_busy_shard_shares_the_turns(void **state) {
     }
     assert_true(cluster->nodes[0].applied[1] > before);
     cluster_run(cluster, 500);
-}
-
-int main(void) {
-#define DEBT_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        DEBT_TEST(test_replica_debt_of_either_store_refuses_large_writes_only),
-        DEBT_TEST(test_replica_debt_paces_by_what_followers_took_too),
-        DEBT_TEST(test_replica_debt_keeps_a_slow_disk_from_handing_over_to_the_burdened),
-        DEBT_TEST(test_replica_debt_of_others_does_not_keep_a_wrong_clock_leading),
-        DEBT_TEST(test_replica_debt_of_a_follower_slows_until_it_resigns),
-        cmocka_unit_test(test_replica_debt_of_a_stranger_slows_nothing),
-        DEBT_TEST(test_replica_debt_is_not_told_below_version_10),
-        DEBT_TEST(test_replica_debt_stalled_leader_reads_below_what_waits),
-        DEBT_TEST(test_replica_debt_stalled_follower_closes_only_what_it_applied),
-        DEBT_TEST(test_replica_debt_stall_of_a_second_ends_leaderships),
-        DEBT_TEST(test_replica_debt_backlog_is_applied_over_several_turns),
-        cmocka_unit_test_teardown(test_replica_debt_turn_is_limited_without_a_stall, teardown),
-        cmocka_unit_test_teardown(test_replica_debt_busy_shard_shares_the_turns, teardown),
-        DEBT_TEST(test_replica_debt_full_buffer_pauses_applying_without_throttling),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

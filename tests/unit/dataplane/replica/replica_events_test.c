@@ -2,15 +2,12 @@
 // The log says which node led a shard in which term, and why that changed.
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"
+#include "tests/lib/test.h"
 #include "tests/unit/dataplane/replica/replica_cluster.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 // One shard, 16, that node 1 leads in term 1, and the lines of all three nodes.
 struct scene {
@@ -47,6 +44,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static uint32_t count(const struct scene *self, const char *text) {
     uint32_t found = 0;
     for (const char *at = strstr(self->log, text); at != NULL; at = strstr(at + 1, text)) {
@@ -71,7 +70,7 @@ static void expect_won(const struct scene *self, const char *reason) {
     expect(self, text);
 }
 
-static void test_replica_events_first_leader_is_of_a_new_shard(void **state) {
+TEST(test_replica_events_first_leader_is_of_a_new_shard) {
     expect(*state, "raft.election.started shard=16 term=1 reason=new_shard node=1 previous=0\n");
     expect(*state, "raft.election.ended shard=16 term=1 reason=won node=1\n");
     expect(*state,
@@ -80,7 +79,7 @@ static void test_replica_events_first_leader_is_of_a_new_shard(void **state) {
 }
 
 // Goal: both sides of a partition say what they saw, and the side that cannot win says it once.
-static void test_replica_events_leader_that_is_cut_off_loses_its_lease(void **state) {
+TEST(test_replica_events_leader_that_is_cut_off_loses_its_lease) {
     struct scene *self = *state;
     self->cluster->cut = 1;
     cluster_run(self->cluster, 20000);
@@ -92,7 +91,7 @@ static void test_replica_events_leader_that_is_cut_off_loses_its_lease(void **st
     expect(self, "raft.election.ended shard=16 term=2 reason=lost node=1\n");
 }
 
-static void test_replica_events_transfer_names_both_nodes(void **state) {
+TEST(test_replica_events_transfer_names_both_nodes) {
     struct scene *self = *state;
     assert_int_equal(replica_transfer(cluster_replica(self->cluster, 1, 0), (struct node_id){3}),
                      STATUS_OK);
@@ -103,7 +102,7 @@ static void test_replica_events_transfer_names_both_nodes(void **state) {
 }
 
 // Goal: a transfer that the node began for a cause of its own is told by that cause.
-static void test_replica_events_giving_away_keeps_its_cause(void **state) {
+TEST(test_replica_events_giving_away_keeps_its_cause) {
     struct scene *self = *state;
     replica_table_give_away(self->cluster->nodes[0].table, RAFT_REASON_CLOCK);
     cluster_run(self->cluster, 100);
@@ -118,7 +117,7 @@ static bool drop_raft_of_one(struct cluster *self, const struct cluster_letter *
     return false;
 }
 
-static void test_replica_events_sick_leader_resigns(void **state) {
+TEST(test_replica_events_sick_leader_resigns) {
     struct scene *self = *state;
     self->cluster->filter = drop_raft_of_one;  // so that no offer arrives
     replica_table_resign(self->cluster->nodes[0].table, true);
@@ -127,14 +126,14 @@ static void test_replica_events_sick_leader_resigns(void **state) {
     expect_won(self, "leader_resigned");
 }
 
-static void test_replica_events_stop_is_a_reason(void **state) {
+TEST(test_replica_events_stop_is_a_reason) {
     struct scene *self = *state;
     replica_table_resign(self->cluster->nodes[0].table, false);
     expect(self, "raft.leader.lost shard=16 term=1 reason=stop node=1");
 }
 
 // Goal: a leader that slept through an election learns of it by the term.
-static void test_replica_events_higher_term_ends_a_leadership(void **state) {
+TEST(test_replica_events_higher_term_ends_a_leadership) {
     struct scene *self = *state;
     const struct raft_message append = {.type = RAFT_APPEND_REQUEST,
                                         .from_incarnation = 1,
@@ -171,7 +170,7 @@ static void change(struct scene *self, uint32_t node, enum raft_member_role role
 }
 
 // Goal: each committed change is one line in its term, also the one that removes its leader.
-static void test_replica_events_members_are_told_by_their_leader(void **state) {
+TEST(test_replica_events_members_are_told_by_their_leader) {
     struct scene *self = *state;
     change(self, 3, RAFT_LEARNER);
     expect(self, "term=1 reason=joint node=1 config_epoch=2 voters=1,2 learners=3 leaving=\"\"");
@@ -183,19 +182,4 @@ static void test_replica_events_members_are_told_by_their_leader(void **state) {
     expect(self, "term=1 reason=voters node=1 config_epoch=6 voters=2 ");
     expect(self, "raft.leader.lost shard=16 term=1 reason=removed node=1");
     assert_int_equal(count(self, "members.changed shard=16 term=1 "), 5);
-}
-
-int main(void) {
-#define EVENTS_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        EVENTS_TEST(test_replica_events_first_leader_is_of_a_new_shard),
-        EVENTS_TEST(test_replica_events_leader_that_is_cut_off_loses_its_lease),
-        EVENTS_TEST(test_replica_events_transfer_names_both_nodes),
-        EVENTS_TEST(test_replica_events_giving_away_keeps_its_cause),
-        EVENTS_TEST(test_replica_events_sick_leader_resigns),
-        EVENTS_TEST(test_replica_events_stop_is_a_reason),
-        EVENTS_TEST(test_replica_events_higher_term_ends_a_leadership),
-        EVENTS_TEST(test_replica_events_members_are_told_by_their_leader),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,12 +5,7 @@
 
 #include "dataplane/base/minmax.h"
 #include "dataplane/replica/replica_debt.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define MS UINT64_C(1000000)
 enum { DEMAND = 1000000, PEERS = 2, SMALL = 200, LARGE = 20000 };
@@ -57,8 +52,7 @@ static void run_until_caught_up(struct model *self, uint32_t peer) {
     }
 }
 
-static void test_a_slower_peer_catches_up_at_four_fifths_of_its_rate(void **state) {
-    (void)state;
+TEST(test_a_slower_peer_catches_up_at_four_fifths_of_its_rate) {
     for (uint64_t percent = 32; percent <= 120; percent += 4) {
         struct model model = lagging(percent, 1000);
         run_until_caught_up(&model, 0);
@@ -67,15 +61,13 @@ static void test_a_slower_peer_catches_up_at_four_fifths_of_its_rate(void **stat
     }
 }
 
-static void test_a_peer_that_gains_by_itself_slows_nothing(void **state) {
-    (void)state;
+TEST(test_a_peer_that_gains_by_itself_slows_nothing) {
     struct model model = lagging(130, 1000);
     run_until_caught_up(&model, 0);
     assert_int_equal(model.least_written, DEMAND);
 }
 
-static void test_a_peer_that_is_too_slow_is_not_awaited(void **state) {
-    (void)state;
+TEST(test_a_peer_that_is_too_slow_is_not_awaited) {
     for (uint64_t percent = 0; percent <= 30; percent += 10) {
         struct model model = lagging(percent, 1000);
         run(&model, 5);
@@ -89,8 +81,7 @@ static void test_a_peer_that_is_too_slow_is_not_awaited(void **state) {
     }
 }
 
-static void test_a_peer_that_hangs_releases_the_writers(void **state) {
-    (void)state;
+TEST(test_a_peer_that_hangs_releases_the_writers) {
     struct model model = lagging(80, 1000);
     run(&model, 10);
     assert_int_not_equal(model.shard.limit, 0);
@@ -101,15 +92,13 @@ static void test_a_peer_that_hangs_releases_the_writers(void **state) {
 }
 
 // The second peer would be fast enough if it were compared with the throttled rate.
-static void test_the_slowdowns_for_two_peers_do_not_multiply(void **state) {
-    (void)state;
+TEST(test_the_slowdowns_for_two_peers_do_not_multiply) {
     struct model model = lagging(40, 15);
     run_until_caught_up(&model, 0);
     assert_int_equal(model.least_written, model.capacity[0] * 4 / 5);
 }
 
-static void test_a_demand_that_grows_under_the_limit_is_noticed(void **state) {
-    (void)state;
+TEST(test_a_demand_that_grows_under_the_limit_is_noticed) {
     struct model model = lagging(50, 100000);
     run(&model, 10);
     model.demand *= 100;
@@ -119,8 +108,7 @@ static void test_a_demand_that_grows_under_the_limit_is_noticed(void **state) {
     assert_int_equal(model.least_written, model.demand);
 }
 
-static void test_bursts_of_acknowledgments_are_averaged(void **state) {
-    (void)state;
+TEST(test_bursts_of_acknowledgments_are_averaged) {
     struct replica_lag_shard shard = {0};
     struct replica_lag_peer peer = {0};
     for (uint32_t round = 0; round < 20; round++) {
@@ -132,8 +120,7 @@ static void test_bursts_of_acknowledgments_are_averaged(void **state) {
 }
 
 // Such a peer stores exactly what is written, but seconds later.
-static void test_latency_alone_lowers_no_limit(void **state) {
-    (void)state;
+TEST(test_latency_alone_lowers_no_limit) {
     struct replica_lag_shard shard = {0};
     struct replica_lag_peer peer = {0};
     for (uint32_t round = 0; round < 100; round++) {
@@ -156,8 +143,7 @@ static uint64_t greedy(struct replica_rate_limit *limit, uint64_t size, uint64_t
     return sum;
 }
 
-static void test_small_and_large_writes_share_one_rate(void **state) {
-    (void)state;
+TEST(test_small_and_large_writes_share_one_rate) {
     struct replica_rate_limit limit = {.rate = DEMAND};
     uint64_t small = 0;
     uint64_t large = 0;
@@ -169,8 +155,7 @@ static void test_small_and_large_writes_share_one_rate(void **state) {
     assert_in_range(large / DEMAND, 12, 13);
 }
 
-static void test_exempt_writes_pass_but_count(void **state) {
-    (void)state;
+TEST(test_exempt_writes_pass_but_count) {
     struct replica_rate_limit limit = {.rate = DEMAND};
     uint64_t sum = 0;
     for (uint64_t ms = 0; ms < 100000; ms++) {
@@ -178,20 +163,4 @@ static void test_exempt_writes_pass_but_count(void **state) {
         sum += SMALL + LOG_ENTRY_HEADER_SIZE + greedy(&limit, SMALL, ms);
     }
     assert_in_range(sum / DEMAND, 99, 100);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_slower_peer_catches_up_at_four_fifths_of_its_rate),
-        cmocka_unit_test(test_a_peer_that_gains_by_itself_slows_nothing),
-        cmocka_unit_test(test_a_peer_that_is_too_slow_is_not_awaited),
-        cmocka_unit_test(test_a_peer_that_hangs_releases_the_writers),
-        cmocka_unit_test(test_the_slowdowns_for_two_peers_do_not_multiply),
-        cmocka_unit_test(test_a_demand_that_grows_under_the_limit_is_noticed),
-        cmocka_unit_test(test_bursts_of_acknowledgments_are_averaged),
-        cmocka_unit_test(test_latency_alone_lowers_no_limit),
-        cmocka_unit_test(test_small_and_large_writes_share_one_rate),
-        cmocka_unit_test(test_exempt_writes_pass_but_count),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

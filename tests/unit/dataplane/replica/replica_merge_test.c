@@ -1,11 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "dataplane/replica/replica_range.h"
+#include "tests/lib/test.h"
 #include "tests/unit/dataplane/replica/replica_world.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
 
 static void ignore(struct replica_proposal *proposal,
                    const struct replica_proposal_result *result) {
@@ -55,8 +51,7 @@ static void lose_a_merge(bool by_snapshot) {
     world_destroy(world);
 }
 
-static void test_a_merge_is_known_without_reads_until_it_is_replaced(void **state) {
-    (void)state;
+TEST(test_a_merge_is_known_without_reads_until_it_is_replaced) {
     lose_a_merge(false);
     lose_a_merge(true);
 }
@@ -66,8 +61,7 @@ static bool is_joint_on_node_2(struct world *world) {
 }
 
 // Node 2 reports itself incomplete until it has applied its log.
-static void test_a_restart_does_not_stall_a_membership_change(void **state) {
-    (void)state;
+TEST(test_a_restart_does_not_stall_a_membership_change) {
     struct world *world = start();
     world_want(world, (const uint32_t[]){1, 2}, 2);
     assert_true(world_run_until(world, 3000, is_joint_on_node_2));
@@ -77,11 +71,4 @@ static void test_a_restart_does_not_stall_a_membership_change(void **state) {
     assert_true(world_run_until(world, 3000, world_is_equal));
     assert_int_equal(world_node(world, 2)->ingests_begun, 0);
     world_destroy(world);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_merge_is_known_without_reads_until_it_is_replaced),
-        cmocka_unit_test(test_a_restart_does_not_stall_a_membership_change)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

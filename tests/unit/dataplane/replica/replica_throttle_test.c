@@ -1,12 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The brake alone, and between an import and the model of a store that cannot keep up with it.
 #include "dataplane/replica/replica_debt.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define MS  UINT64_C(1000000)
 #define MIB (UINT64_C(1) << 20)
@@ -42,8 +37,7 @@ static uint64_t greedy(uint64_t size, uint32_t debt) {
 }
 
 // The upper bounds hold the burst of a tenth of a second.
-static void test_replica_throttle_rate_falls_with_debt(void **state) {
-    (void)state;
+TEST(test_replica_throttle_rate_falls_with_debt) {
     assert_in_range(greedy(LARGE, 500), 50 * MIB, 56 * MIB);
     assert_in_range(greedy(LARGE, 650), 40 * MIB, 45 * MIB);
     assert_in_range(greedy(LARGE, 800), 30 * MIB, 34 * MIB);
@@ -52,8 +46,7 @@ static void test_replica_throttle_rate_falls_with_debt(void **state) {
     assert_in_range(greedy(REPLICA_THROTTLE_SMALL_SIZE, 5000), MIB, MIB * 9 / 8);
 }
 
-static void test_replica_throttle_tells_times_one_behind_the_other(void **state) {
-    (void)state;
+TEST(test_replica_throttle_tells_times_one_behind_the_other) {
     struct replica_throttle throttle = warm();
     uint32_t first = 0;
     while (first == 0) {
@@ -68,8 +61,7 @@ static void test_replica_throttle_tells_times_one_behind_the_other(void **state)
     assert_int_equal(admit(&throttle, LARGE, 880, 20000 + first), 0);
 }
 
-static void test_replica_throttle_admits_the_parts_of_a_transaction_together(void **state) {
-    (void)state;
+TEST(test_replica_throttle_admits_the_parts_of_a_transaction_together) {
     struct replica_throttle throttle = warm();
     const struct replica_throttle_write part = {2 * MIB, 700, .is_part = true};
     for (int i = 0; i < 8; i++) {
@@ -78,8 +70,7 @@ static void test_replica_throttle_admits_the_parts_of_a_transaction_together(voi
     assert_int_not_equal(admit(&throttle, LARGE, 700, 20000), 0);
 }
 
-static void test_replica_throttle_forgets_the_pace_of_long_ago(void **state) {
-    (void)state;
+TEST(test_replica_throttle_forgets_the_pace_of_long_ago) {
     struct replica_throttle throttle = warm();
     assert_int_equal(admit(&throttle, MIB, 800, 90000), 0);
     assert_in_range(admit(&throttle, LARGE, 800, 90000), 233, 234);  // at 3 MiB/s, less the burst
@@ -140,8 +131,7 @@ static void import_into(uint64_t rate) {
     assert_true(least >= mean / 3);
 }
 
-static void test_replica_throttle_slows_an_import_evenly(void **state) {
-    (void)state;
+TEST(test_replica_throttle_slows_an_import_evenly) {
     for (uint64_t rate = 60; rate >= 20; rate -= 10) {
         import_into(rate * MIB);
     }
@@ -150,8 +140,7 @@ static void test_replica_throttle_slows_an_import_evenly(void **state) {
 // Sends 25 MiB/s round eight shards on three nodes, each commit after the one before. The debt
 // rests where the share is 1. In second 70, node 2 gets five of the shards, from two.
 // Regression: a node that gained leaders kept its low admission rate and slowed an import.
-static void test_replica_throttle_keeps_the_rate_when_leaders_move(void **state) {
-    (void)state;
+TEST(test_replica_throttle_keeps_the_rate_when_leaders_move) {
     static const uint32_t leaders[2][8] = {{0, 1, 2, 0, 1, 2, 0, 1}, {2, 1, 2, 0, 2, 2, 0, 2}};
     struct replica_throttle brakes[3] = {0};
     uint64_t moved[100] = {0};
@@ -170,16 +159,4 @@ static void test_replica_throttle_keeps_the_rate_when_leaders_move(void **state)
     for (uint32_t second = 74; second < 100; second++) {
         assert_in_range(moved[second], 21 * MIB, 28 * MIB);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_replica_throttle_rate_falls_with_debt),
-        cmocka_unit_test(test_replica_throttle_tells_times_one_behind_the_other),
-        cmocka_unit_test(test_replica_throttle_admits_the_parts_of_a_transaction_together),
-        cmocka_unit_test(test_replica_throttle_forgets_the_pace_of_long_ago),
-        cmocka_unit_test(test_replica_throttle_slows_an_import_evenly),
-        cmocka_unit_test(test_replica_throttle_keeps_the_rate_when_leaders_move),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "tests/lib/test.h"
 #include "tests/unit/dataplane/replica/replica_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
-
 // An unreachable follower holds the log back while its lag is small, and then needs no snapshot.
-static void test_raft_trim_limit_spares_who_can_follow(void **state) {
-    (void)state;
+TEST(test_raft_trim_limit_spares_who_can_follow) {
     struct world *world = world_create(3, 3, 42);
     for (uint32_t i = 1; i <= 3; i++) {
         world_start(world, i, i == 1);
@@ -35,8 +30,7 @@ static void test_raft_trim_limit_spares_who_can_follow(void **state) {
 
 // Node 3 acknowledges entries that it cannot apply, so node 2 has the only other state. A snapshot
 // would erase that, because these replicas have no stage.
-static void test_the_log_stays_until_a_quorum_can_apply_it(void **state) {
-    (void)state;
+TEST(test_the_log_stays_until_a_quorum_can_apply_it) {
     struct world *world = world_create(3, 3, 42);
     for (uint32_t i = 1; i <= 3; i++) {
         world_start(world, i, i == 1);
@@ -63,11 +57,4 @@ static void test_the_log_stays_until_a_quorum_can_apply_it(void **state) {
     world_run(world, 300);
     assert_true(world_frontiers(world, 1).trim > world_frontiers(world, 2).last);
     world_destroy(world);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_raft_trim_limit_spares_who_can_follow),
-        cmocka_unit_test(test_the_log_stays_until_a_quorum_can_apply_it)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Many consistency checks on one node. Regression: all of them read at once, and pinned blocks.
 #include "dataplane/replica/replica_internal.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 enum { SHARDS = 20, LAG_SIZE = 16 << 20 };
 
@@ -62,14 +57,15 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static void run(uint32_t steps) {
     for (uint32_t i = 0; i < steps; i++) {
         replica__walks_on_time(&table, replica__walks_deadline(&table));
     }
 }
 
-static void test_two_walks_take_turns_and_the_others_wait_in_order(void **state) {
-    (void)state;
+TEST(test_two_walks_take_turns_and_the_others_wait_in_order) {
     for (uint32_t i = 1; i < SHARDS; i++) {
         assert_int_equal(views[i].slices, 0);
         run(10);
@@ -79,8 +75,7 @@ static void test_two_walks_take_turns_and_the_others_wait_in_order(void **state)
     }
 }
 
-static void test_writes_outrun_a_waiting_walk(void **state) {
-    (void)state;
+TEST(test_writes_outrun_a_waiting_walk) {
     table.debt.total_size = LAG_SIZE;
     run(2);
     assert_int_equal(table.walk_count, SHARDS);
@@ -88,14 +83,4 @@ static void test_writes_outrun_a_waiting_walk(void **state) {
     run(1);
     assert_int_equal(table.walk_count, 2);
     assert_true(replicas[0].walk != NULL && replicas[1].walk != NULL);
-}
-
-#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_two_walks_take_turns_and_the_others_wait_in_order),
-        TEST(test_writes_outrun_a_waiting_walk),
-    };
-    return cmocka_run_group_tests_name("replica_walk", tests, NULL, NULL);
 }

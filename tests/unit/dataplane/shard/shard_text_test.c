@@ -2,15 +2,11 @@
 // Split keys for text.
 #include "dataplane/shard/shard_text.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
+#include "tests/lib/test.h"
+
 #include <stdint.h>
 
-#include <cmocka.h>
-
-static void test_split_keys_ascend_for_every_shard_count(void **state) {
-    (void)state;
+TEST(test_split_keys_ascend_for_every_shard_count) {
     for (uint32_t shards = 4096; shards > 0; shards -= 1 + shards / 16) {
         uint8_t space[2][SHARD_TEXT_SPLIT_SIZE];
         struct slice previous = SLICE_EMPTY;
@@ -20,11 +16,4 @@ static void test_split_keys_ascend_for_every_shard_count(void **state) {
             previous = key;
         }
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_split_keys_ascend_for_every_shard_count),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,16 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "dataplane/tls/tls_set.h"
 
+#include "tests/lib/test.h"
 #include "tests/unit/dataplane/base/death.h"
 
 #include <openssl/ssl.h>
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 enum { USABLE = 10, GONE = 11 };
 
@@ -29,14 +26,6 @@ static void use_openssl_and_exit(void *ctx) {
 
 // Goal: a gRPC thread that starts a handshake while the program exits does not crash it.
 // Regression: OpenSSL freed its locks at exit while a gRPC thread still used them.
-static void test_tls_stays_usable_while_the_program_exits(void **state) {
-    (void)state;
+TEST(test_tls_stays_usable_while_the_program_exits) {
     assert_int_equal(death_of(use_openssl_and_exit, NULL).exit_status, USABLE);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_tls_stays_usable_while_the_program_exits),
-    };
-    return cmocka_run_group_tests_name("tls_set", tests, NULL, NULL);
 }

@@ -2,14 +2,10 @@
 // How long node 1 waits between attempts to reach a peer whose addresses other nodes have taken.
 #include "dataplane/base/minmax.h"
 #include "dataplane/transport/transport_internal.h"
+#include "tests/lib/test.h"
 #include "tests/unit/dataplane/transport/mesh.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 static const struct node_id ABSENT = {9};
 
@@ -26,8 +22,7 @@ static struct transport_peer *absent_at_second_node(struct mesh *mesh) {
 }
 
 // Dialing the address must not break the connection to the node that has it now.
-static void test_a_peer_that_lost_its_only_address_is_dialed_rarely(void **state) {
-    (void)state;
+TEST(test_a_peer_that_lost_its_only_address_is_dialed_rarely) {
     struct mesh mesh;
     mesh_init(&mesh);
     mesh_start_all(&mesh, 2);
@@ -53,8 +48,7 @@ static struct transport_peer *absent_at_two_nodes(struct mesh *mesh) {
 }
 
 // It may well be at the other address, so one that is taken is no reason for a long wait.
-static void test_a_peer_with_two_addresses_is_dialed_at_both(void **state) {
-    (void)state;
+TEST(test_a_peer_with_two_addresses_is_dialed_at_both) {
     struct mesh mesh;
     const struct transport_peer *peer = absent_at_two_nodes(&mesh);
     for (uint64_t number = 1; number <= 4; number++) {
@@ -67,8 +61,7 @@ static void test_a_peer_with_two_addresses_is_dialed_at_both(void **state) {
     mesh_deinit(&mesh);
 }
 
-static void test_the_backoff_doubles_once_all_addresses_have_failed(void **state) {
-    (void)state;
+TEST(test_the_backoff_doubles_once_all_addresses_have_failed) {
     enum { RESOLVED = 3 };  // addresses of each of the two names
     struct mesh mesh;
     struct transport_peer *peer = absent_at_two_nodes(&mesh);
@@ -84,13 +77,4 @@ static void test_the_backoff_doubles_once_all_addresses_have_failed(void **state
         }
     }
     mesh_deinit(&mesh);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_peer_that_lost_its_only_address_is_dialed_rarely),
-        cmocka_unit_test(test_a_peer_with_two_addresses_is_dialed_at_both),
-        cmocka_unit_test(test_the_backoff_doubles_once_all_addresses_have_failed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

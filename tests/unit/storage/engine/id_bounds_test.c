@@ -3,13 +3,10 @@
 // always found.
 #include "dataplane/base/prng.h"
 #include "storage/engine/write_buffer.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-
-#include <cmocka.h>
 
 enum { TABLE_SIZE = 16 << 10, KEY_SIZE = 25, TIME_AT = 9, TIME_SIZE = 6, WINDOW_MS = 1 << 16 };
 enum { NOW = 100 * WINDOW_MS + 1000 };
@@ -68,6 +65,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static struct slice key_at(uint64_t ms, uint8_t key[KEY_SIZE]) {
     for (int i = 0; i < TIME_SIZE; i++) {
         key[TIME_AT + i] = (uint8_t)(ms >> 8 * (TIME_SIZE - 1 - i));
@@ -108,8 +107,7 @@ static void look_up_until_seek(void) {
     assert_int_equal(store_seeks, 1);
 }
 
-static void test_id_bound_spares_lookups_beside_random_ids(void **state) {
-    (void)state;
+TEST(test_id_bound_spares_lookups_beside_random_ids) {
     struct prng prng;
     prng_init(&prng, 1);
     look_up_until_seek();
@@ -124,22 +122,19 @@ static void test_id_bound_spares_lookups_beside_random_ids(void **state) {
     assert_int_equal(store_seeks, 1);
 }
 
-static void test_id_bound_covers_written_tables(void **state) {
-    (void)state;
+TEST(test_id_bound_covers_written_tables) {
     look_up_until_seek();
     put_and_drain(NOW);
     assert_true(has(NOW));
 }
 
-static void test_id_bound_covers_direct_writes(void **state) {
-    (void)state;
+TEST(test_id_bound_covers_direct_writes) {
     look_up_until_seek();
     put(NOW, TABLE_SIZE);
     assert_true(has(NOW));
 }
 
-static void test_id_bound_covers_a_restart(void **state) {
-    (void)state;
+TEST(test_id_bound_covers_a_restart) {
     put(NOW, 1);
     engine_close(buffer);
     buffer = write_buffer_create(store, TABLE_SIZE);
@@ -165,8 +160,7 @@ static void fail_seek(struct engine_cursor *cursor) {
     cursor->ops = &ops;
 }
 
-static void test_id_bound_is_not_learned_from_a_failed_seek(void **state) {
-    (void)state;
+TEST(test_id_bound_is_not_learned_from_a_failed_seek) {
     put_and_drain(NOW);
     during_seek = fail_seek;
     look_up_until_seek();
@@ -178,8 +172,7 @@ static void write_table(struct engine_cursor *cursor) {
     put_and_drain(NOW);
 }
 
-static void test_id_bound_covers_a_table_written_during_the_seek(void **state) {
-    (void)state;
+TEST(test_id_bound_covers_a_table_written_during_the_seek) {
     during_seek = write_table;
     look_up_until_seek();
     assert_true(has(NOW));
@@ -191,16 +184,14 @@ static void write_directly(struct engine_cursor *cursor) {
     assert_true(has(NOW));
 }
 
-static void test_id_bound_covers_a_direct_write_during_the_seek(void **state) {
-    (void)state;
+TEST(test_id_bound_covers_a_direct_write_during_the_seek) {
     during_seek = write_directly;
     look_up_until_seek();
     assert_true(has(NOW));
 }
 
 // Enough windows to compete for slots, with ids at both ends of each.
-static void test_id_bound_agrees_with_a_model(void **state) {
-    (void)state;
+TEST(test_id_bound_agrees_with_a_model) {
     enum { WINDOWS = 300, IDS = 16 };
     static bool stored[WINDOWS][IDS];
     struct prng prng;
@@ -215,20 +206,4 @@ static void test_id_bound_agrees_with_a_model(void **state) {
         stored[window][id] = true;
         if (i % 500 == 0) { write_buffer_write_oldest(buffer); }
     }
-}
-
-#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_id_bound_spares_lookups_beside_random_ids),
-        TEST(test_id_bound_covers_written_tables),
-        TEST(test_id_bound_covers_direct_writes),
-        TEST(test_id_bound_covers_a_restart),
-        TEST(test_id_bound_is_not_learned_from_a_failed_seek),
-        TEST(test_id_bound_covers_a_table_written_during_the_seek),
-        TEST(test_id_bound_covers_a_direct_write_during_the_seek),
-        TEST(test_id_bound_agrees_with_a_model),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,14 +5,11 @@
 #include "dataplane/base/prng.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "tests/lib/fake_jobs.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-
-#include <cmocka.h>
 
 enum { KEY_SIZE = 2 + ENGINE_VERSION_SUFFIX_SIZE, LARGE_SIZE = 1 << 20 };
 
@@ -55,6 +52,8 @@ static int teardown(void **state) {
     buf_deinit(&expected);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 // The result lives until the fourth call after this one.
 static struct slice key_of(uint64_t row, uint64_t version) {
@@ -160,8 +159,7 @@ static void change_at_random(struct prng *prng) {
     }
 }
 
-static void test_reads_equal_the_store_however_jobs_and_writes_interleave(void **state) {
-    (void)state;
+TEST(test_reads_equal_the_store_however_jobs_and_writes_interleave) {
     struct prng prng;
     prng_init(&prng, 1);
     uint32_t answers[3] = {0};  // while the store itself gave none
@@ -197,8 +195,7 @@ static void test_reads_equal_the_store_however_jobs_and_writes_interleave(void *
 
 // --- Progress and memory ---
 
-static void test_awaited_values_beyond_the_limit_all_arrive(void **state) {
-    (void)state;
+TEST(test_awaited_values_beyond_the_limit_all_arrive) {
     enum { ROWS = 64 };
     put_rows(ENGINE_EFFECT, ROWS, LARGE_SIZE);
     bool got[ROWS] = {0};
@@ -218,8 +215,7 @@ static void test_awaited_values_beyond_the_limit_all_arrive(void **state) {
     assert_true(miss_cache_size(cache) <= MISS_CACHE_SIZE_MAX);
 }
 
-static void test_a_scan_reads_ahead_in_growing_pages(void **state) {
-    (void)state;
+TEST(test_a_scan_reads_ahead_in_growing_pages) {
     put_rows(ENGINE_EFFECT, 4000, 1000);
     while (!compare_scan(key_of(0, 0), key_of(4000, 0))) {
         assert_int_equal(jobs.count, 1);
@@ -228,8 +224,7 @@ static void test_a_scan_reads_ahead_in_growing_pages(void **state) {
     assert_in_range(jobs.accepted[JOB_URGENT], 4, 8);
 }
 
-static void test_a_hot_key_keeps_its_newest_version(void **state) {
-    (void)state;
+TEST(test_a_hot_key_keeps_its_newest_version) {
     assert_false(compare_seek(key_of(1, 0)));
     fake_jobs_finish(&jobs);
     for (uint64_t version = 200; version > 0; version--) {
@@ -239,8 +234,7 @@ static void test_a_hot_key_keeps_its_newest_version(void **state) {
     }
 }
 
-static void test_idle_results_are_dropped(void **state) {
-    (void)state;
+TEST(test_idle_results_are_dropped) {
     assert_int_equal(get(key_of(1, 0)), STATUS_NOT_CACHED);
     fake_jobs_finish(&jobs);
     assert_non_null(batch->observer);
@@ -251,8 +245,7 @@ static void test_idle_results_are_dropped(void **state) {
     assert_null(batch->observer);
 }
 
-static void test_writes_do_not_keep_an_abandoned_result(void **state) {
-    (void)state;
+TEST(test_writes_do_not_keep_an_abandoned_result) {
     assert_false(compare_seek(key_of(1, 0)));
     fake_jobs_finish(&jobs);
     for (uint64_t version = 200; version > 0; version--) {
@@ -263,8 +256,7 @@ static void test_writes_do_not_keep_an_abandoned_result(void **state) {
     assert_int_equal(miss_cache_size(cache), 0);
 }
 
-static void test_a_read_error_is_reported_once(void **state) {
-    (void)state;
+TEST(test_a_read_error_is_reported_once) {
     put_rows(ENGINE_EFFECT, 1, 1);
     assert_int_equal(sim_engine_corrupt(store, ENGINE_EFFECT, key_of(0, 0)), STATUS_OK);
     assert_int_equal(get(key_of(0, 0)), STATUS_NOT_CACHED);
@@ -276,7 +268,7 @@ static void test_a_read_error_is_reported_once(void **state) {
 // --- RocksDB ---
 
 // A miss that passed for an absent key would make replicas diverge.
-static void test_rocksdb_gets_read_no_block_and_hide_no_miss(void **state) {
+TEST_WITH(test_rocksdb_gets_read_no_block_and_hide_no_miss, NULL, NULL) {
     enum { ROWS = 30000 };
     struct scratch_dir dir;
     char path[600];
@@ -307,20 +299,4 @@ static void test_rocksdb_gets_read_no_block_and_hide_no_miss(void **state) {
     assert_in_range(misses, 50, ROWS / 7 / 2);
     (void)teardown(state);
     scratch_dir_deinit(&dir);
-}
-
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        CASE(test_reads_equal_the_store_however_jobs_and_writes_interleave),
-        CASE(test_awaited_values_beyond_the_limit_all_arrive),
-        CASE(test_a_scan_reads_ahead_in_growing_pages),
-        CASE(test_a_hot_key_keeps_its_newest_version),
-        CASE(test_idle_results_are_dropped),
-        CASE(test_writes_do_not_keep_an_abandoned_result),
-        CASE(test_a_read_error_is_reported_once),
-        cmocka_unit_test(test_rocksdb_gets_read_no_block_and_hide_no_miss),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

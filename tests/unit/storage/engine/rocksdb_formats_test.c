@@ -3,18 +3,15 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "storage/engine/rocksdb_engine.h"
+#include "tests/lib/test.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 
 #include <glob.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 enum {
     BLOCK = 32 << 10,
@@ -58,8 +55,7 @@ static struct file read_newest(const struct scratch_dir *dir, const char *patter
 }
 
 // Some options have no setter in 7.8, so a new default must be noticed here.
-static void test_rocksdb_formats_are_those_of_7_8(void **state) {
-    (void)state;
+TEST(test_rocksdb_formats_are_those_of_7_8) {
     static const struct {
         const char *name;
         const char *value;
@@ -125,8 +121,7 @@ static int retype(const struct scratch_dir *dir, char from, char to) {
 }
 
 // Regression: after overlapping range deletions on RocksDB 11, 7.8 found the MANIFEST corrupt.
-static void test_rocksdb_manifest_keeps_no_key_type_that_7_8_rejects(void **state) {
-    (void)state;
+TEST(test_rocksdb_manifest_keeps_no_key_type_that_7_8_rejects) {
     struct scratch_dir dir;
     scratch_dir_init(&dir);
     struct engine *engine = open_store(&dir);
@@ -173,12 +168,4 @@ static void test_rocksdb_manifest_keeps_no_key_type_that_7_8_rejects(void **stat
     assert_int_equal(retype(&dir, UNKNOWN_TO_7_8, UNKNOWN_TO_7_8), 0);
     assert_true(retype(&dir, RANGE_DELETION, RANGE_DELETION) > TABLES - 4);
     scratch_dir_deinit(&dir);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_rocksdb_formats_are_those_of_7_8),
-        cmocka_unit_test(test_rocksdb_manifest_keeps_no_key_type_that_7_8_rejects),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,20 +3,17 @@
 #include "dataplane/base/prng.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/rocksdb_internal.h"
+#include "tests/lib/test.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 
 #include <dirent.h>
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 // Builds without jemalloc have a sanitizer, and link a RocksDB whose calls are not redirected.
 #if defined(LIGHTCONE_JEMALLOC) && !LIGHTCONE_JEMALLOC
@@ -105,6 +102,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // Gives the first keys values that do not compress.
 static void put(uint8_t count, size_t size) {
     static uint64_t value[VALUE_SIZE / 8];
@@ -127,8 +126,7 @@ static struct engine_pressure pressure(void) {
     return result;
 }
 
-static void test_the_ballast_covers_a_flush_and_a_restart(void **state) {
-    (void)state;
+TEST(test_the_ballast_covers_a_flush_and_a_restart) {
     if (!REDIRECTED) { skip(); }
     quota = used_size();
     put(2, VALUE_SIZE);
@@ -145,8 +143,7 @@ static void test_the_ballast_covers_a_flush_and_a_restart(void **state) {
 }
 
 // Regression: each lost race cost 1 MiB, so a few left no ballast for an erasure.
-static void test_another_program_gets_little_of_the_ballast(void **state) {
-    (void)state;
+TEST(test_another_program_gets_little_of_the_ballast) {
     if (!REDIRECTED) { skip(); }
     ballast_fill(ballast, (uint64_t)8 * BALLAST_SIZE);
     put(KEYS, VALUE_SIZE);
@@ -190,16 +187,14 @@ static void stop_waiting(void) {
 }
 
 // Regression: after a failed flush, the store refused committed entries and the node exited.
-static void test_a_flush_waits_for_space_while_writes_continue(void **state) {
-    (void)state;
+TEST(test_a_flush_waits_for_space_while_writes_continue) {
     if (!REDIRECTED) { skip(); }
     assert_int_equal(flush_on_full_disk(write_and_free_space), STATUS_OK);
     assert_int_equal(pressure().background_errors, 0);
     assert_int_equal(flush_on_full_disk(stop_waiting), STATUS_NO_SPACE);
 }
 
-static void test_garbage_is_dropped_after_a_compaction_has_failed(void **state) {
-    (void)state;
+TEST(test_garbage_is_dropped_after_a_compaction_has_failed) {
     if (!REDIRECTED) { skip(); }
     for (int i = 0; i < 2; i++) {
         put(KEYS, VALUE_SIZE);
@@ -235,8 +230,7 @@ static uint64_t property(const char *name) {
 }
 
 // Regression: RocksDB blocked writes and flushes until a compaction succeeded.
-static void test_level0_blocks_nothing_on_a_full_disk(void **state) {
-    (void)state;
+TEST(test_level0_blocks_nothing_on_a_full_disk) {
     if (!REDIRECTED) { skip(); }
     fill_level0(80);
     restart_on_full_disk();
@@ -251,8 +245,7 @@ static void test_level0_blocks_nothing_on_a_full_disk(void **state) {
 }
 
 // Regression: each attempt added a file to level 0.
-static void test_futile_sweeps_back_off(void **state) {
-    (void)state;
+TEST(test_futile_sweeps_back_off) {
     if (!REDIRECTED) { skip(); }
     struct rocksdb_engine *store = (struct rocksdb_engine *)engine;
     rocksdb_engine_stop_compacting(engine);  // every sweep fails, and only this thread runs them
@@ -274,8 +267,7 @@ static void test_futile_sweeps_back_off(void **state) {
 
 // Regression: the MANIFEST grew to 1 GiB. Here each edit adds two large keys to it, and the files
 // that replace it find the disk full.
-static void test_the_manifest_is_bounded_on_a_full_disk(void **state) {
-    (void)state;
+TEST(test_the_manifest_is_bounded_on_a_full_disk) {
     if (!REDIRECTED) { skip(); }
     static const uint8_t bytes[256 << 10] = {1};
     const struct slice key = {bytes, sizeof(bytes)};
@@ -304,8 +296,7 @@ static void test_the_manifest_is_bounded_on_a_full_disk(void **state) {
 }
 
 // Regression: once the list of live files exceeded 16 MiB, every flush rewrote it.
-static void test_the_manifest_has_space_for_a_disk_full_of_tables(void **state) {
-    (void)state;
+TEST(test_the_manifest_has_space_for_a_disk_full_of_tables) {
     if (!REDIRECTED) { skip(); }
     close_store();
     disk_size = UINT64_C(1) << 40;
@@ -315,20 +306,4 @@ static void test_the_manifest_has_space_for_a_disk_full_of_tables(void **state) 
     const uint64_t list_size = tables * 2 * 4096;  // the first and last key of each
     disk_size = 0;
     assert_in_range(rocksdb_options_get_max_manifest_file_size(options), 2 * list_size, 1 << 30);
-}
-
-#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_the_ballast_covers_a_flush_and_a_restart),
-        TEST(test_another_program_gets_little_of_the_ballast),
-        TEST(test_a_flush_waits_for_space_while_writes_continue),
-        TEST(test_garbage_is_dropped_after_a_compaction_has_failed),
-        TEST(test_level0_blocks_nothing_on_a_full_disk),
-        TEST(test_futile_sweeps_back_off),
-        TEST(test_the_manifest_is_bounded_on_a_full_disk),
-        TEST(test_the_manifest_has_space_for_a_disk_full_of_tables),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

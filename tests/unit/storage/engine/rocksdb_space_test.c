@@ -5,20 +5,16 @@
 
 #include "dataplane/base/mem.h"
 #include "storage/engine/rocksdb_internal.h"
+#include "tests/lib/test.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 enum { PATH_SIZE = 1024, TABLE_SIZE = 64 << 20, FILES_LIMIT = 4096 };
 #define ROOMY UINT64_MAX
@@ -51,6 +47,8 @@ static int teardown(void **state) {
     mem_free(f);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 // Counts the descriptors whose file has that text in its name.
 static int count_open(const char *text) {
@@ -96,7 +94,7 @@ static void remove_tables(const struct fixture *f, int first, int last) {
     }
 }
 
-static void test_space_frees_one_large_table_a_step_and_keeps_the_living(void **state) {
+TEST(test_space_frees_one_large_table_a_step_and_keeps_the_living) {
     struct fixture *f = *state;
     add_tables(f, 1, 10, TABLE_SIZE);
     remove_tables(f, 3, 8);
@@ -108,7 +106,7 @@ static void test_space_frees_one_large_table_a_step_and_keeps_the_living(void **
     assert_int_equal(count_open(".sst"), 4);
 }
 
-static void test_space_frees_small_tables_together(void **state) {
+TEST(test_space_frees_small_tables_together) {
     struct fixture *f = *state;
     add_tables(f, 1, 40, 1 << 20);
     remove_tables(f, 1, 40);
@@ -116,7 +114,7 @@ static void test_space_frees_small_tables_together(void **state) {
     assert_int_equal(count_waiting(), 8);
 }
 
-static void test_space_frees_more_when_much_waits(void **state) {
+TEST(test_space_frees_more_when_much_waits) {
     struct fixture *f = *state;
     add_tables(f, 1, 192, TABLE_SIZE);
     remove_tables(f, 1, 192);
@@ -124,7 +122,7 @@ static void test_space_frees_more_when_much_waits(void **state) {
     assert_int_equal(count_waiting(), 189);
 }
 
-static void test_space_keeps_nothing_from_a_full_disk(void **state) {
+TEST(test_space_keeps_nothing_from_a_full_disk) {
     struct fixture *f = *state;
     add_tables(f, 1, 10, TABLE_SIZE);
     remove_tables(f, 1, 10);
@@ -134,7 +132,7 @@ static void test_space_keeps_nothing_from_a_full_disk(void **state) {
     assert_int_equal(count_waiting(), 0);
 }
 
-static void test_space_holds_the_newest_tables_within_its_part_of_the_files(void **state) {
+TEST(test_space_holds_the_newest_tables_within_its_part_of_the_files) {
     struct fixture *f = *state;
     limit_files(128);
     add_tables(f, 1, 30, TABLE_SIZE);
@@ -158,7 +156,7 @@ static void await_open(int count) {
 }
 
 // Goal: a store's own thread holds each table beside RocksDB, and frees a compaction's inputs.
-static void test_space_of_a_store_goes_back_by_itself(void **state) {
+TEST(test_space_of_a_store_goes_back_by_itself) {
     const struct fixture *f = *state;
     const struct rocksdb_engine_options options = {
         .use = ROCKSDB_ENGINE_DATA, .path = f->dir.path, .create_if_missing = true};
@@ -182,18 +180,4 @@ static void test_space_of_a_store_goes_back_by_itself(void **state) {
     rocksdb_livefiles_destroy(files);
     engine_close(engine);
     assert_int_equal(count_open(".sst"), 0);
-}
-
-#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_space_frees_one_large_table_a_step_and_keeps_the_living),
-        TEST(test_space_frees_small_tables_together),
-        TEST(test_space_frees_more_when_much_waits),
-        TEST(test_space_keeps_nothing_from_a_full_disk),
-        TEST(test_space_holds_the_newest_tables_within_its_part_of_the_files),
-        TEST(test_space_of_a_store_goes_back_by_itself),
-    };
-    return cmocka_run_group_tests_name("rocksdb_space", tests, NULL, NULL);
 }

@@ -3,13 +3,10 @@
 // could do at the worst moment.
 #include "storage/engine/write_buffer.h"
 
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-
-#include <cmocka.h>
 
 enum { TABLE_SIZE = 16 << 10, FILLER_SIZE = 1 << 10 };
 
@@ -74,6 +71,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // --- Helpers ---
 
 static void commit(void) {
@@ -122,8 +121,7 @@ static int lookup(struct engine *engine, const char *key) {
 
 // --- Writes ---
 
-static void test_write_buffer_table_is_one_batch(void **state) {
-    (void)state;
+TEST(test_write_buffer_table_is_one_batch) {
     put("a", "1");
     put_filler(1);
     put("a", "2");
@@ -135,8 +133,7 @@ static void test_write_buffer_table_is_one_batch(void **state) {
     assert_int_equal(lookup(store, "a"), '2');
 }
 
-static void test_write_buffer_flush_covers_both_tables(void **state) {
-    (void)state;
+TEST(test_write_buffer_flush_covers_both_tables) {
     put("a", "1");
     fill_table();
     assert_int_equal(write_buffer_state(buffer), WRITE_BUFFER_READY);
@@ -147,8 +144,7 @@ static void test_write_buffer_flush_covers_both_tables(void **state) {
     assert_int_equal(lookup(store, "b"), '2');
 }
 
-static void test_write_buffer_direct_writes_keep_their_order(void **state) {
-    (void)state;
+TEST(test_write_buffer_direct_writes_keep_their_order) {
     put("a", "1");
     stage("a", "2");
     put_filler(TABLE_SIZE);
@@ -160,8 +156,7 @@ static void test_write_buffer_direct_writes_keep_their_order(void **state) {
     assert_int_equal(lookup(buffer, "b"), '-');
 }
 
-static void test_write_buffer_full_takes_writes_up_to_a_limit(void **state) {
-    (void)state;
+TEST(test_write_buffer_full_takes_writes_up_to_a_limit) {
     fill_table();
     assert_false(engine_buffer_is_full(buffer));
     fill_table();
@@ -177,8 +172,7 @@ static void test_write_buffer_full_takes_writes_up_to_a_limit(void **state) {
     }
 }
 
-static void test_write_buffer_is_bypassed_while_cursors_hold_its_memory(void **state) {
-    (void)state;
+TEST(test_write_buffer_is_bypassed_while_cursors_hold_its_memory) {
     enum { CURSORS = 32 };
     struct engine_cursor *cursors[CURSORS];
     size_t held = 0;
@@ -196,8 +190,7 @@ static void test_write_buffer_is_bypassed_while_cursors_hold_its_memory(void **s
     assert_int_equal(write_buffer_state(buffer), WRITE_BUFFER_FILLING);
 }
 
-static void test_write_buffer_full_disk_refuses_writes_and_loses_nothing(void **state) {
-    (void)state;
+TEST(test_write_buffer_full_disk_refuses_writes_and_loses_nothing) {
     put("a", "1");
     fill_table();
     fill_table();
@@ -218,8 +211,7 @@ static void test_write_buffer_full_disk_refuses_writes_and_loses_nothing(void **
 
 // --- Reads ---
 
-static void test_write_buffer_scan_sees_it_without_draining(void **state) {
-    (void)state;
+TEST(test_write_buffer_scan_sees_it_without_draining) {
     put("a", "1");
     put("c", "3");
     write_oldest();
@@ -234,8 +226,7 @@ static void test_write_buffer_scan_sees_it_without_draining(void **state) {
 }
 
 // Timestamps are inverted, so the smaller suffix is the newer version.
-static void test_write_buffer_late_version_stays_below_a_newer_one(void **state) {
-    (void)state;
+TEST(test_write_buffer_late_version_stays_below_a_newer_one) {
     put("k00000003", "n");
     write_oldest();
     put("k00000005", "o");
@@ -243,8 +234,7 @@ static void test_write_buffer_late_version_stays_below_a_newer_one(void **state)
     assert_int_equal(lookup(buffer, "k00000004"), 'o');
 }
 
-static void test_write_buffer_does_not_hide_read_errors(void **state) {
-    (void)state;
+TEST(test_write_buffer_does_not_hide_read_errors) {
     put("a", "1");
     write_oldest();
     put("b", "2");
@@ -263,8 +253,7 @@ static void read_and_write(void) {
     put("a", "2");
 }
 
-static void test_write_buffer_is_usable_while_a_table_is_written(void **state) {
-    (void)state;
+TEST(test_write_buffer_is_usable_while_a_table_is_written) {
     put("a", "1");
     seen = 0;
     before_write = read_and_write;
@@ -274,8 +263,7 @@ static void test_write_buffer_is_usable_while_a_table_is_written(void **state) {
     assert_int_equal(lookup(buffer, "a"), '2');
 }
 
-static void test_write_buffer_cursor_sees_a_table_retired_during_refresh(void **state) {
-    (void)state;
+TEST(test_write_buffer_cursor_sees_a_table_retired_during_refresh) {
     put("a", "1");
     after_refresh = write_oldest;
     assert_int_equal(lookup(buffer, "a"), '1');
@@ -288,8 +276,7 @@ static void store_newer_batch(void) {
     write_oldest();
 }
 
-static void test_write_buffer_cursor_never_sees_half_a_batch(void **state) {
-    (void)state;
+TEST(test_write_buffer_cursor_never_sees_half_a_batch) {
     put("a", "1");
     before_refresh = store_newer_batch;
     struct engine_cursor *cursor = engine_point_cursor_create(buffer, ENGINE_VERSION);
@@ -310,8 +297,7 @@ static struct engine_filter *create_filter(struct engine_filters *self, struct e
     return &filter;
 }
 
-static void test_write_buffer_filters_read_the_store(void **state) {
-    (void)state;
+TEST(test_write_buffer_filters_read_the_store) {
     static struct engine_filters filters = {create_filter};
     engine_set_filters(buffer, &filters);
     put("a", "1");
@@ -319,25 +305,4 @@ static void test_write_buffer_filters_read_the_store(void **state) {
     assert_int_equal(seen, '-');
     engine_compact(buffer, ENGINE_VERSION, SLICE_LITERAL("a"), SLICE_LITERAL("z"));
     assert_int_equal(seen, '1');
-}
-
-#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_write_buffer_table_is_one_batch),
-        TEST(test_write_buffer_flush_covers_both_tables),
-        TEST(test_write_buffer_direct_writes_keep_their_order),
-        TEST(test_write_buffer_full_takes_writes_up_to_a_limit),
-        TEST(test_write_buffer_is_bypassed_while_cursors_hold_its_memory),
-        TEST(test_write_buffer_full_disk_refuses_writes_and_loses_nothing),
-        TEST(test_write_buffer_scan_sees_it_without_draining),
-        TEST(test_write_buffer_late_version_stays_below_a_newer_one),
-        TEST(test_write_buffer_does_not_hide_read_errors),
-        TEST(test_write_buffer_is_usable_while_a_table_is_written),
-        TEST(test_write_buffer_cursor_sees_a_table_retired_during_refresh),
-        TEST(test_write_buffer_cursor_never_sees_half_a_batch),
-        TEST(test_write_buffer_filters_read_the_store),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,13 +2,10 @@
 // What counts under a frontier, and what a compaction may drop when it sees only a part.
 #include "storage/mvcc/mvcc_gc.h"
 
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-
-#include <cmocka.h>
 
 enum { GC = 10 };
 
@@ -33,7 +30,7 @@ static void encode(struct version version, struct stored *out) {
     out->value = slice_make(&out->kind, 1);
 }
 
-static void test_all_above_the_frontier_counts_and_the_newest_value_below(void **state) {
+TEST(test_all_above_the_frontier_counts_and_the_newest_value_below) {
     static const struct {
         struct version version;
         bool counts;
@@ -42,7 +39,6 @@ static void test_all_above_the_frontier_counts_and_the_newest_value_below(void *
                 {{"c", 1, false}, true}};
     struct mvcc_sieve sieve = {.gc = {GC}};
     struct stored stored;
-    (void)state;
     for (size_t i = 0; i < 2 * (sizeof(walk) / sizeof(walk[0])); i++) {
         encode(walk[i / 2].version, &stored);
         assert_int_equal(mvcc_sieve_counts(&sieve, stored.key, stored.value), walk[i / 2].counts);
@@ -74,25 +70,22 @@ static uint32_t dropped(const struct version *store, const struct version *seen)
 
 #define LIST(...) ((const struct version[]){__VA_ARGS__, {0}})
 
-static void test_a_delete_stays_while_the_store_has_something_older(void **state) {
+TEST(test_a_delete_stays_while_the_store_has_something_older) {
     const struct version gone = {"a", 9, true};
     const struct version old = {"a", 5, false};
-    (void)state;
     assert_int_equal(dropped(LIST(gone, old), LIST(gone)), 0);
     assert_int_equal(dropped(LIST(gone, old), LIST(gone, old)), 2);
     assert_int_equal(dropped(LIST(gone), LIST(gone)), 1);
 }
 
-static void test_a_version_that_the_store_has_removed_hides_nothing(void **state) {
+TEST(test_a_version_that_the_store_has_removed_hides_nothing) {
     const struct version removed = {"a", 9, false};
     const struct version right = {"a", 5, false};
-    (void)state;
     assert_int_equal(dropped(LIST(removed, right), LIST(removed, right)), 2);
     assert_int_equal(dropped(LIST(right), LIST(removed, right)), 0);
 }
 
-static void test_a_version_stays_until_the_frontier_has_reached_its_expiry(void **state) {
-    (void)state;
+TEST(test_a_version_stays_until_the_frontier_has_reached_its_expiry) {
     for (uint64_t expires = GC; expires <= GC + 1; expires++) {
         struct engine *engine = sim_engine_create(&(struct sim_engine_options){0});
         struct engine_batch *batch = engine_batch_create(engine);
@@ -113,15 +106,4 @@ static void test_a_version_stays_until_the_frontier_has_reached_its_expiry(void 
         engine_batch_destroy(batch);
         engine_close(engine);
     }
-}
-
-int main(void) {
-#define TEST cmocka_unit_test
-    const struct CMUnitTest tests[] = {
-        TEST(test_all_above_the_frontier_counts_and_the_newest_value_below),
-        TEST(test_a_delete_stays_while_the_store_has_something_older),
-        TEST(test_a_version_that_the_store_has_removed_hides_nothing),
-        TEST(test_a_version_stays_until_the_frontier_has_reached_its_expiry),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

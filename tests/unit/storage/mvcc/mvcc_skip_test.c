@@ -9,15 +9,11 @@
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/write_buffer.h"
 #include "tests/lib/mvcc_checks.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 #define KEY(row) slice_make((uint8_t[]){(uint8_t)((row) >> 8), (uint8_t)(row)}, 2)
 
@@ -220,8 +216,7 @@ static void compare_randomly(uint32_t seed) {
     assert_true(mark_count("mvcc.span_skipped") > 100);
 }
 
-static void test_random_walks_match_plain_walks(void **state) {
-    (void)state;
+TEST(test_random_walks_match_plain_walks) {
     for (uint32_t seed = 0; seed < 30; seed++) {
         open_store();
         compare_randomly(seed);
@@ -241,8 +236,7 @@ static void *walk_until_stopped(void *stop) {
     return NULL;
 }
 
-static void test_rocksdb_with_a_walker_thread_matches_plain_walks(void **state) {
-    (void)state;
+TEST(test_rocksdb_with_a_walker_thread_matches_plain_walks) {
     struct scratch_dir dir;
     char path[600];
     struct err err;
@@ -278,8 +272,7 @@ static enum status walk_then_write(struct engine *engine, struct engine_batch *i
     return engine_write(engine, inner, sync);
 }
 
-static void test_walk_during_a_write_does_not_hide_it(void **state) {
-    (void)state;
+TEST(test_walk_during_a_write_does_not_hide_it) {
     open_store();
     delete_rows(0, 100);
     store_ops = store->ops;
@@ -297,8 +290,7 @@ static void append_rows(void) {
     }
 }
 
-static void test_writes_during_a_walk_leave_the_rest_of_its_span(void **state) {
-    (void)state;
+TEST(test_writes_during_a_walk_leave_the_rest_of_its_span) {
     open_store();
     write_row(0, MVCC_PUT, 0);
     delete_rows(1, ROWS);
@@ -339,8 +331,7 @@ static void run_queue(enum kind kind, bool expires, uint64_t backlog) {
     close_store();
 }
 
-static void test_queue_takes_a_constant_number_of_steps(void **state) {
-    (void)state;
+TEST(test_queue_takes_a_constant_number_of_steps) {
     for (enum kind kind = 0; kind < KIND_COUNT; kind++) {
         for (int expires = 0; expires < 2; expires++) {
             run_queue(kind, expires, 1);
@@ -349,8 +340,7 @@ static void test_queue_takes_a_constant_number_of_steps(void **state) {
     }
 }
 
-static void test_older_snapshot_pays_only_for_its_age(void **state) {
-    (void)state;
+TEST(test_older_snapshot_pays_only_for_its_age) {
     for (enum kind kind = 0; kind < KIND_COUNT; kind++) {
         open_store();
         for (uint64_t n = 0; n < ROWS; n++) {
@@ -368,8 +358,7 @@ static void test_older_snapshot_pays_only_for_its_age(void **state) {
     }
 }
 
-static void test_abandoned_walk_helps_the_next(void **state) {
-    (void)state;
+TEST(test_abandoned_walk_helps_the_next) {
     open_store();
     delete_rows(0, ROWS);
     view.steps = ROWS * 3 / 4;
@@ -378,8 +367,7 @@ static void test_abandoned_walk_helps_the_next(void **state) {
     close_store();
 }
 
-static void test_appends_inside_a_span_keep_few_fragments(void **state) {
-    (void)state;
+TEST(test_appends_inside_a_span_keep_few_fragments) {
     open_store();
     delete_rows(0, 500);
     delete_rows(END - 500, END);
@@ -398,8 +386,7 @@ static void write_histories(uint64_t start, uint64_t end, int versions) {
     }
 }
 
-static void test_long_histories_cost_about_one_move_each(void **state) {
-    (void)state;
+TEST(test_long_histories_cost_about_one_move_each) {
     open_store();
     write_histories(0, 100, 10);
     assert_int_equal(run_within(140, everything(ABOVE)).count, 0);
@@ -409,19 +396,4 @@ static void test_long_histories_cost_about_one_move_each(void **state) {
     assert_int_equal(run(loop, everything(FORWARD)).count, 300);
     assert_in_range(UINT64_MAX - view.steps, 450, 540);
     close_store();
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_random_walks_match_plain_walks),
-        cmocka_unit_test(test_rocksdb_with_a_walker_thread_matches_plain_walks),
-        cmocka_unit_test(test_walk_during_a_write_does_not_hide_it),
-        cmocka_unit_test(test_writes_during_a_walk_leave_the_rest_of_its_span),
-        cmocka_unit_test(test_queue_takes_a_constant_number_of_steps),
-        cmocka_unit_test(test_older_snapshot_pays_only_for_its_age),
-        cmocka_unit_test(test_abandoned_walk_helps_the_next),
-        cmocka_unit_test(test_appends_inside_a_span_keep_few_fragments),
-        cmocka_unit_test(test_long_histories_cost_about_one_move_each),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,14 +2,9 @@
 // Stored entries are read by jobs. A read of several entries on the loop fails an assertion here.
 #include "dataplane/base/mark.h"
 #include "tests/lib/fake_jobs.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/unit/storage/raftlog/raftlog_fixture.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 enum { LAST = 20, SHARDS = 200 };
 
@@ -35,6 +30,8 @@ static int teardown_jobs(void **state) {
     return teardown(state);
 }
 
+TEST_FIXTURE(setup_jobs, teardown_jobs);
+
 static bool load(const struct fixture *f, struct shard_id shard, uint64_t low) {
     return f->store->load(f->store->ctx,
                           &(struct log_load){shard, low, LAST + 1, .is_urgent = false});
@@ -52,7 +49,7 @@ static uint32_t finish_loads(const struct fixture *f) {
     return count;
 }
 
-static void test_a_load_serves_later_reads(void **state) {
+TEST(test_a_load_serves_later_reads) {
     struct fixture *f = *state;
     assert_false(load(f, A, 5));
     assert_false(load(f, A, 6));
@@ -67,7 +64,7 @@ static void test_a_load_serves_later_reads(void **state) {
     assert_false(load(f, A, 4));
 }
 
-static void test_a_truncation_invalidates_results_and_running_jobs(void **state) {
+TEST(test_a_truncation_invalidates_results_and_running_jobs) {
     struct fixture *f = *state;
     assert_false(load(f, A, 10));
     assert_int_equal(finish_loads(f), 1);
@@ -86,7 +83,7 @@ static void test_a_truncation_invalidates_results_and_running_jobs(void **state)
     assert_entries(f, A, 8, LAST, 2);
 }
 
-static void test_entries_trimmed_under_a_job_are_not_called_unreadable(void **state) {
+TEST(test_entries_trimmed_under_a_job_are_not_called_unreadable) {
     struct fixture *f = *state;
     assert_false(load(f, A, 1));
     raftlog_turn(f->log);
@@ -97,7 +94,7 @@ static void test_entries_trimmed_under_a_job_are_not_called_unreadable(void **st
     assert_false(load(f, A, 11));
 }
 
-static void test_a_read_gets_the_error_of_its_job(void **state) {
+TEST(test_a_read_gets_the_error_of_its_job) {
     struct fixture *f = *state;
     const uint8_t key[17] = {[7] = (uint8_t)A.v, 3, [16] = 5};
     assert_int_equal(sim_engine_corrupt(f->engine, ENGINE_LOG, slice_make(key, sizeof(key))),
@@ -110,7 +107,7 @@ static void test_a_read_gets_the_error_of_its_job(void **state) {
     assert_int_equal(read_status(f, A, 5, LAST), STATUS_CORRUPT);
 }
 
-static void test_unused_results_delay_no_urgent_load_and_others_only_for_a_while(void **state) {
+TEST(test_unused_results_delay_no_urgent_load_and_others_only_for_a_while) {
     struct fixture *f = *state;
     for (uint64_t id = 1; id <= SHARDS; id++) {
         assert_false(load(f, (struct shard_id){id}, 1));
@@ -128,7 +125,7 @@ static void test_unused_results_delay_no_urgent_load_and_others_only_for_a_while
     }
 }
 
-static void test_results_that_were_read_make_room_at_once(void **state) {
+TEST(test_results_that_were_read_make_room_at_once) {
     struct fixture *f = *state;
     for (uint64_t id = 1; id <= SHARDS; id++) {
         assert_false(load(f, (struct shard_id){id}, 1));
@@ -140,7 +137,7 @@ static void test_results_that_were_read_make_room_at_once(void **state) {
     }
 }
 
-static void test_a_removed_shard_abandons_its_loads(void **state) {
+TEST(test_a_removed_shard_abandons_its_loads) {
     struct fixture *f = *state;
     assert_false(load(f, A, 10));
     raftlog_turn(f->log);
@@ -166,7 +163,7 @@ static bool load_for(const struct fixture *f, uint32_t peer, struct shard_id sha
                           &(struct log_load){shard, low, LONG_LAST + 1, .peer = {peer}});
 }
 
-static void test_a_reader_that_keeps_reading_waits_only_once(void **state) {
+TEST(test_a_reader_that_keeps_reading_waits_only_once) {
     struct fixture *f = *state;
     lengthen(f, A);
     assert_false(load_for(f, 2, A, 1));
@@ -181,7 +178,7 @@ static void test_a_reader_that_keeps_reading_waits_only_once(void **state) {
     assert_in_range(count, (size >> 20) + 1, (size >> 20) + 2);
 }
 
-static void test_entries_beyond_the_wanted_ones_are_loaded_but_not_kept(void **state) {
+TEST(test_entries_beyond_the_wanted_ones_are_loaded_but_not_kept) {
     struct fixture *f = *state;
     for (uint64_t id = 1; id <= SHARDS; id++) {
         const struct shard_id shard = {id};
@@ -192,7 +189,7 @@ static void test_entries_beyond_the_wanted_ones_are_loaded_but_not_kept(void **s
     }
 }
 
-static void test_a_slow_peer_leaves_room_for_another(void **state) {
+TEST(test_a_slow_peer_leaves_room_for_another) {
     struct fixture *f = *state;
     for (uint64_t id = 2; id <= SHARDS; id++) {
         assert_false(load_for(f, 2, (struct shard_id){id}, 1));
@@ -201,22 +198,4 @@ static void test_a_slow_peer_leaves_room_for_another(void **state) {
     assert_false(load_for(f, 3, (struct shard_id){1}, 1));
     assert_int_equal(finish_loads(f), 1);
     assert_true(load_for(f, 3, (struct shard_id){1}, 1));
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_jobs, teardown_jobs)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_load_serves_later_reads),
-        TEST(test_a_truncation_invalidates_results_and_running_jobs),
-        TEST(test_entries_trimmed_under_a_job_are_not_called_unreadable),
-        TEST(test_a_read_gets_the_error_of_its_job),
-        TEST(test_unused_results_delay_no_urgent_load_and_others_only_for_a_while),
-        TEST(test_results_that_were_read_make_room_at_once),
-        TEST(test_a_removed_shard_abandons_its_loads),
-        TEST(test_a_reader_that_keeps_reading_waits_only_once),
-        TEST(test_entries_beyond_the_wanted_ones_are_loaded_but_not_kept),
-        TEST(test_a_slow_peer_leaves_room_for_another),
-    };
-    return cmocka_run_group_tests_name("raftlog_load", tests, NULL, NULL);
 }

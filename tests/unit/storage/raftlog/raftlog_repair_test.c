@@ -2,16 +2,12 @@
 // The Raft log on segment files with bad sectors: flipped bits and temporary I/O errors.
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/disk/sim_log.h"
 #include "tests/unit/storage/raftlog/raftlog_fixture.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 #define FIRST "000001.seg"
 enum { CHECKPOINT = 0, HARD_STATE = 1, ENTRY = 3, LAST = 40, TERM = 2, CEILING = 900 };
@@ -56,6 +52,8 @@ static int destroy(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(create, destroy);
+
 static enum status restart(void) {
     raftlog_destroy(f.log);
     if (disk.log != NULL) { engine_close(seglog_engine(disk.log)); }
@@ -99,7 +97,7 @@ static void assert_nothing_forgotten(void) {
     assert_memberships(&f, A, "1=members ");
 }
 
-static void test_any_bad_sector_is_survived_after_a_clean_stop(void **state) {
+TEST(test_any_bad_sector_is_survived_after_a_clean_stop) {
     for (uint64_t i = 0, count = 1; i < 2 * count; i++) {
         checkpoint(LAST);
         assert_int_equal(raftlog_write_now(f.log), STATUS_OK);
@@ -116,7 +114,7 @@ static void test_any_bad_sector_is_survived_after_a_clean_stop(void **state) {
 }
 
 // Disks and the page cache fail in units of 4 KiB, and a summary shares one with the last group.
-static void test_any_bad_page_is_survived_after_a_clean_stop(void **state) {
+TEST(test_any_bad_page_is_survived_after_a_clean_stop) {
     enum { PAGE = 4096 / SEGLOG_SECTOR_SIZE };
     for (uint64_t page = 0, count = 1; page * PAGE < count; page++) {
         checkpoint(LAST);
@@ -136,7 +134,7 @@ static void summarize(void) {
     maintain();
 }
 
-static void test_any_summarized_sector_is_survived_after_a_crash(void **state) {
+TEST(test_any_summarized_sector_is_survived_after_a_crash) {
     for (uint64_t i = 2, last = 1; i / 2 <= last; i++) {
         summarize();
         checkpoint(LAST);
@@ -153,8 +151,7 @@ static void test_any_summarized_sector_is_survived_after_a_crash(void **state) {
     }
 }
 
-static void test_a_group_that_is_lost_with_its_summary_fails_the_open(void **state) {
-    (void)state;
+TEST(test_a_group_that_is_lost_with_its_summary_fails_the_open) {
     summarize();
     summarize();
     struct sim_sectors vote_and_summary = sectors_of(HARD_STATE, 0);
@@ -164,8 +161,7 @@ static void test_a_group_that_is_lost_with_its_summary_fails_the_open(void **sta
 }
 
 // Only the sector after the last group can show that no other group follows it.
-static void test_a_temporary_error_at_startup_loses_nothing(void **state) {
-    (void)state;
+TEST(test_a_temporary_error_at_startup_loses_nothing) {
     const uint64_t end = sectors_of(HARD_STATE, 0).first + 1;
     for (uint64_t sector = end + 4; sector-- > 0;) {
         spoil_sector(sector, true);
@@ -177,8 +173,7 @@ static void test_a_temporary_error_at_startup_loses_nothing(void **state) {
     }
 }
 
-static void test_a_temporary_error_while_reclaiming_keeps_the_segment(void **state) {
-    (void)state;
+TEST(test_a_temporary_error_while_reclaiming_keeps_the_segment) {
     assert_int_equal(seglog_seal(disk.log), STATUS_OK);
     spoil(sectors_of(ENTRY, LAST), true);
     maintain();
@@ -190,8 +185,7 @@ static void test_a_temporary_error_while_reclaiming_keeps_the_segment(void **sta
     assert_entries(&f, A, LAST, LAST, TERM);
 }
 
-static void test_corrupt_metadata_is_reported_and_rewritten_from_memory(void **state) {
-    (void)state;
+TEST(test_corrupt_metadata_is_reported_and_rewritten_from_memory) {
     const struct metric *errors = metric_of(METRIC_store_read_errors_total, NULL, NULL);
     const int64_t before = metric_value(errors);
     spoil(sectors_of(HARD_STATE, 0), false);
@@ -205,8 +199,7 @@ static void test_corrupt_metadata_is_reported_and_rewritten_from_memory(void **s
     assert_nothing_forgotten();
 }
 
-static void test_trimming_an_unreadable_last_entry_keeps_its_ceiling(void **state) {
-    (void)state;
+TEST(test_trimming_an_unreadable_last_entry_keeps_its_ceiling) {
     spoil(sectors_of(ENTRY, LAST), true);
     assert_int_equal(read_status(&f, A, LAST, LAST + 1), STATUS_IO);
     assert_true(raftlog_repair(f.log));
@@ -221,8 +214,7 @@ static void test_trimming_an_unreadable_last_entry_keeps_its_ceiling(void **stat
     assert_nothing_forgotten();
 }
 
-static void test_a_flushed_entry_of_the_active_segment_is_repaired(void **state) {
-    (void)state;
+TEST(test_a_flushed_entry_of_the_active_segment_is_repaired) {
     checkpoint(LAST - 1);
     spoil(sectors_of(ENTRY, LAST / 2), false);
     assert_int_equal(restart(), STATUS_OK);
@@ -230,8 +222,7 @@ static void test_a_flushed_entry_of_the_active_segment_is_repaired(void **state)
     assert_bounds(&f, A, LAST - 1, LAST);
 }
 
-static void test_a_corrupt_entry_above_the_checkpoint_is_damage(void **state) {
-    (void)state;
+TEST(test_a_corrupt_entry_above_the_checkpoint_is_damage) {
     checkpoint(LAST - 1);
     assert_int_equal(seglog_seal(disk.log), STATUS_OK);
     spoil(sectors_of(ENTRY, LAST), false);
@@ -239,8 +230,7 @@ static void test_a_corrupt_entry_above_the_checkpoint_is_damage(void **state) {
     assert_int_equal(bounds_of(&f, A).damaged_from, LAST);
 }
 
-static void test_a_lost_vote_fails_the_open(void **state) {
-    (void)state;
+TEST(test_a_lost_vote_fails_the_open) {
     checkpoint(LAST);
     submit_hard_state(&f, B, 1);
     raftlog_turn(f.log);
@@ -250,8 +240,7 @@ static void test_a_lost_vote_fails_the_open(void **state) {
 }
 
 // Otherwise a corrupt start record would take the log back to before the snapshot.
-static void test_a_snapshot_removes_the_checkpoint(void **state) {
-    (void)state;
+TEST(test_a_snapshot_removes_the_checkpoint) {
     static const uint8_t key[9] = {[7] = 7};
     struct buf value;
     buf_init(&value, 1024);
@@ -264,31 +253,6 @@ static void test_a_snapshot_removes_the_checkpoint(void **state) {
     buf_deinit(&value);
 }
 
-int main(void) {
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_any_summarized_sector_is_survived_after_a_crash,
-                                        create, destroy),
-        cmocka_unit_test_setup_teardown(test_a_group_that_is_lost_with_its_summary_fails_the_open,
-                                        create, destroy),
-        cmocka_unit_test_setup_teardown(test_any_bad_sector_is_survived_after_a_clean_stop, create,
-                                        destroy),
-        cmocka_unit_test_setup_teardown(test_any_bad_page_is_survived_after_a_clean_stop, create,
-                                        destroy),
-        cmocka_unit_test_setup_teardown(test_a_temporary_error_at_startup_loses_nothing, create,
-                                        destroy),
-        cmocka_unit_test_setup_teardown(test_a_temporary_error_while_reclaiming_keeps_the_segment,
-                                        create, destroy),
-        cmocka_unit_test_setup_teardown(test_corrupt_metadata_is_reported_and_rewritten_from_memory,
-                                        create, destroy),
-        cmocka_unit_test_setup_teardown(test_trimming_an_unreadable_last_entry_keeps_its_ceiling,
-                                        create, destroy),
-        cmocka_unit_test_setup_teardown(test_a_flushed_entry_of_the_active_segment_is_repaired,
-                                        create, destroy),
-        cmocka_unit_test_setup_teardown(test_a_corrupt_entry_above_the_checkpoint_is_damage, create,
-                                        destroy),
-        cmocka_unit_test_setup_teardown(test_a_lost_vote_fails_the_open, create, destroy),
-        cmocka_unit_test_setup_teardown(test_a_snapshot_removes_the_checkpoint, create, destroy),
-    };
-    return cmocka_run_group_tests_name("raftlog_repair", tests, NULL, NULL);
 }

@@ -2,15 +2,12 @@
 // The log's files on a full disk, which this program imitates by replacing pwrite.
 #include "storage/seglog/seglog_posix.h"
 
+#include "tests/lib/test.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 enum { BALLAST_SIZE = 8 << 20, DATA_SIZE = 1000000, THEFTS = 3, LOST_SIZE_MAX = 256 << 10 };
 
@@ -38,8 +35,7 @@ ssize_t pwrite(int fd, const void *data, size_t size, off_t offset) {
 }
 
 // Regression: each lost race cost as much as the whole write.
-static void test_another_program_gets_little_of_the_ballast(void **state) {
-    (void)state;
+TEST(test_another_program_gets_little_of_the_ballast) {
     static uint8_t data[DATA_SIZE];
     static uint8_t stored[DATA_SIZE];
     for (size_t i = 0; i < DATA_SIZE; i++) {
@@ -64,11 +60,4 @@ static void test_another_program_gets_little_of_the_ballast(void **state) {
     seglog_posix_destroy(dir);
     ballast_destroy(ballast);
     scratch_dir_deinit(&scratch);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_another_program_gets_little_of_the_ballast),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,15 +3,12 @@
 #include "storage/seglog/seglog.h"
 
 #include "dataplane/base/mem.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/disk/sim_log.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define FIRST  "000001.seg"
 #define SECOND "000002.seg"
@@ -178,8 +175,7 @@ static void act(struct fixture *f) {
     settle(f);
 }
 
-static void test_seglog_crash_at_any_step_keeps_acknowledged_batches(void **state) {
-    (void)state;
+TEST(test_seglog_crash_at_any_step_keeps_acknowledged_batches) {
     for (uint64_t seed = 1; seed <= 8; seed++) {
         struct fixture f;
         init_converted(&f, SEGMENT_SIZE, seed);
@@ -193,8 +189,7 @@ static void test_seglog_crash_at_any_step_keeps_acknowledged_batches(void **stat
 }
 
 // A restarted replica acknowledges whatever its log holds.
-static void test_seglog_recovery_makes_what_it_found_durable(void **state) {
-    (void)state;
+TEST(test_seglog_recovery_makes_what_it_found_durable) {
     struct fixture f;
     init_converted(&f, SEGMENT_SIZE, 1);
     for (uint64_t index = 1; index <= 40; index++) {
@@ -234,8 +229,7 @@ static struct seglog_dir *flipped(struct fixture *f, const char *name, size_t of
 }
 
 // Groups of equal size at the same position have equal stamps. Each loses another sector here.
-static void test_seglog_two_torn_groups_do_not_combine(void **state) {
-    (void)state;
+TEST(test_seglog_two_torn_groups_do_not_combine) {
     struct fixture f;
     init_converted(&f, SEGMENT_SIZE, 1);
     for (size_t lost = 2; lost <= 3; lost++) {
@@ -249,8 +243,7 @@ static void test_seglog_two_torn_groups_do_not_combine(void **state) {
     deinit(&f);
 }
 
-static void test_seglog_corruption_in_the_last_segment_is_refused(void **state) {
-    (void)state;
+TEST(test_seglog_corruption_in_the_last_segment_is_refused) {
     enum { USED = 6 * SECTOR };
     static const uint8_t ZEROS[USED];
     struct fixture f;
@@ -273,8 +266,7 @@ static void test_seglog_corruption_in_the_last_segment_is_refused(void **state) 
     deinit(&f);
 }
 
-static void test_seglog_lost_write_before_another_group_is_refused(void **state) {
-    (void)state;
+TEST(test_seglog_lost_write_before_another_group_is_refused) {
     struct fixture f;
     init_converted(&f, SEGMENT_SIZE, 1);
     struct bytes *before = bytes_copy(sim_dir_get(f.sim.dir, FIRST));
@@ -297,8 +289,7 @@ static void fill_first_segment(struct fixture *f) {
     write_one(f, QUIET, 9, 400);  // in the second segment
 }
 
-static void test_seglog_corruption_in_a_sealed_segment_hits_only_its_values(void **state) {
-    (void)state;
+TEST(test_seglog_corruption_in_a_sealed_segment_hits_only_its_values) {
     for (size_t sector = 0; sector <= 9; sector++) {
         struct fixture f;
         init_converted(&f, SEGMENT_SIZE, 1);
@@ -328,8 +319,7 @@ static void test_seglog_corruption_in_a_sealed_segment_hits_only_its_values(void
     }
 }
 
-static void test_seglog_missing_or_truncated_file_is_refused(void **state) {
-    (void)state;
+TEST(test_seglog_missing_or_truncated_file_is_refused) {
     static const char *const NAMES[] = {SECOND, FIRST, "CURRENT"};
     struct fixture f;
     init_converted(&f, SEGMENT_SIZE, 1);
@@ -346,8 +336,7 @@ static void test_seglog_missing_or_truncated_file_is_refused(void **state) {
     deinit(&f);
 }
 
-static void test_seglog_outdated_file_is_refused(void **state) {
-    (void)state;
+TEST(test_seglog_outdated_file_is_refused) {
     struct fixture f;
     init_converted(&f, SEGMENT_SIZE / 2, 1);
     struct bytes *manifest = bytes_copy(sim_dir_get(f.sim.dir, "CURRENT"));
@@ -376,16 +365,14 @@ static void assert_only_legacy(struct fixture *f) {
     assert_int_equal(sim_log_digest(f->sim.legacy), sim_log_digest(f->sim.model));
 }
 
-static void test_seglog_legacy_store_stays_until_asked(void **state) {
-    (void)state;
+TEST(test_seglog_legacy_store_stays_until_asked) {
     struct fixture f;
     init_legacy(&f, 1);
     assert_only_legacy(&f);
     deinit(&f);
 }
 
-static void test_seglog_conversion_survives_a_crash_at_any_step(void **state) {
-    (void)state;
+TEST(test_seglog_conversion_survives_a_crash_at_any_step) {
     for (uint64_t seed = 1; seed <= 40; seed++) {
         struct fixture f;
         init_legacy(&f, seed);
@@ -399,8 +386,7 @@ static void test_seglog_conversion_survives_a_crash_at_any_step(void **state) {
     }
 }
 
-static void test_seglog_cursor_continues_across_the_conversion(void **state) {
-    (void)state;
+TEST(test_seglog_cursor_continues_across_the_conversion) {
     struct fixture f;
     init_legacy(&f, 1);
     struct engine_cursor *cursor = engine_cursor_create(&f.sim.engine, ENGINE_LOG);
@@ -424,8 +410,7 @@ static enum status convert(struct fixture *f) {
     return st;
 }
 
-static void test_seglog_failed_conversion_keeps_the_legacy_store(void **state) {
-    (void)state;
+TEST(test_seglog_failed_conversion_keeps_the_legacy_store) {
     struct fixture f;
     init_legacy(&f, 1);
     assert_int_equal(sim_engine_corrupt(f.sim.legacy, ENGINE_LOG, KEY(QUIET, 15)), STATUS_OK);
@@ -480,8 +465,7 @@ static enum status write_if_space(struct seglog_dir *dir, int file, uint64_t off
     return STATUS_NO_SPACE;
 }
 
-static void test_seglog_write_resumes_wherever_space_ran_out(void **state) {
-    (void)state;
+TEST(test_seglog_write_resumes_wherever_space_ran_out) {
     struct fixture f;
     init_converted(&f, SEGMENT_SIZE, 1);
     write_one(&f, QUIET, 1, 900);
@@ -516,8 +500,7 @@ static void test_seglog_write_resumes_wherever_space_ran_out(void **state) {
     deinit(&f);
 }
 
-static void test_seglog_full_disk_postpones_reclaiming(void **state) {
-    (void)state;
+TEST(test_seglog_full_disk_postpones_reclaiming) {
     struct fixture f;
     init_converted(&f, SEGMENT_SIZE, 1);
     write_one(&f, 1, 1, 20000);
@@ -533,8 +516,7 @@ static void test_seglog_full_disk_postpones_reclaiming(void **state) {
     deinit(&f);
 }
 
-static void test_seglog_ten_thousand_idle_shards_do_not_pin_segments(void **state) {
-    (void)state;
+TEST(test_seglog_ten_thousand_idle_shards_do_not_pin_segments) {
     struct fixture f;
     init_converted(&f, 1 << 20, 1);
     for (uint64_t shard = 2; shard <= 10001; shard++) {
@@ -557,8 +539,7 @@ static void test_seglog_ten_thousand_idle_shards_do_not_pin_segments(void **stat
     deinit(&f);
 }
 
-static void test_seglog_truncation_returns_memory_and_space(void **state) {
-    (void)state;
+TEST(test_seglog_truncation_returns_memory_and_space) {
     struct fixture f;
     init_converted(&f, SEGMENT_SIZE, 1);
     for (uint64_t index = 1; index <= 2000; index++) {
@@ -578,8 +559,7 @@ static void test_seglog_truncation_returns_memory_and_space(void **state) {
     deinit(&f);
 }
 
-static void test_seglog_starts_small_and_takes_the_largest_entry(void **state) {
-    (void)state;
+TEST(test_seglog_starts_small_and_takes_the_largest_entry) {
     struct fixture f;
     init_converted(&f, 16 << 20, 1);
     assert_int_equal(pressure(&f).files_size, 256 << 10);
@@ -590,8 +570,7 @@ static void test_seglog_starts_small_and_takes_the_largest_entry(void **state) {
 
 // --- Purges ---
 
-static void test_seglog_purge_replaces_every_file_and_survives_crashes(void **state) {
-    (void)state;
+TEST(test_seglog_purge_replaces_every_file_and_survives_crashes) {
     for (uint64_t seed = 1; seed <= 12; seed++) {
         struct fixture f;
         init_converted(&f, SEGMENT_SIZE, seed);
@@ -616,28 +595,4 @@ static void test_seglog_purge_replaces_every_file_and_survives_crashes(void **st
         assert_intact(&f);
         deinit(&f);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_seglog_purge_replaces_every_file_and_survives_crashes),
-        cmocka_unit_test(test_seglog_crash_at_any_step_keeps_acknowledged_batches),
-        cmocka_unit_test(test_seglog_two_torn_groups_do_not_combine),
-        cmocka_unit_test(test_seglog_recovery_makes_what_it_found_durable),
-        cmocka_unit_test(test_seglog_corruption_in_the_last_segment_is_refused),
-        cmocka_unit_test(test_seglog_lost_write_before_another_group_is_refused),
-        cmocka_unit_test(test_seglog_corruption_in_a_sealed_segment_hits_only_its_values),
-        cmocka_unit_test(test_seglog_missing_or_truncated_file_is_refused),
-        cmocka_unit_test(test_seglog_outdated_file_is_refused),
-        cmocka_unit_test(test_seglog_legacy_store_stays_until_asked),
-        cmocka_unit_test(test_seglog_conversion_survives_a_crash_at_any_step),
-        cmocka_unit_test(test_seglog_cursor_continues_across_the_conversion),
-        cmocka_unit_test(test_seglog_failed_conversion_keeps_the_legacy_store),
-        cmocka_unit_test(test_seglog_write_resumes_wherever_space_ran_out),
-        cmocka_unit_test(test_seglog_full_disk_postpones_reclaiming),
-        cmocka_unit_test(test_seglog_ten_thousand_idle_shards_do_not_pin_segments),
-        cmocka_unit_test(test_seglog_truncation_returns_memory_and_space),
-        cmocka_unit_test(test_seglog_starts_small_and_takes_the_largest_entry),
-    };
-    return cmocka_run_group_tests_name("seglog", tests, NULL, NULL);
 }

@@ -9,19 +9,15 @@
 #include "storage/mvcc/mvcc_skip.h"
 #include "tests/lib/fake_jobs.h"
 #include "tests/lib/mvcc_checks.h"
+#include "tests/lib/test.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/apply/apply_reads.h"
 #include "txn/command/command_act.h"
 #include "txn/outbox/outbox.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define ONE          ((struct shard_id){1})
 #define KEY(text)    SLICE_LITERAL("\0\0\0\1" text)
@@ -75,6 +71,8 @@ static int teardown(void **state) {
     buf_deinit(&message);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 // --- Garbage ---
 
@@ -170,7 +168,7 @@ static struct slice resolve(struct hlc_ts at) {
     return buf_slice(&message);
 }
 
-static void test_range_delete_behind_garbage_waits_for_a_job(void **state) {
+TEST(test_range_delete_behind_garbage_waits_for_a_job) {
     for (enum garbage kind = 0; kind < GARBAGE_COUNT; kind++) {
         (void)teardown(state);
         (void)setup(state);
@@ -184,8 +182,7 @@ static void test_range_delete_behind_garbage_waits_for_a_job(void **state) {
     }
 }
 
-static void test_other_shards_apply_while_a_rejected_job_is_retried(void **state) {
-    (void)state;
+TEST(test_other_shards_apply_while_a_rejected_job_is_retried) {
     add_garbage(ENGINE_VERSION, DELETED_KEYS);
     (void)fixture_run(&f, 1, OPS(PUT("i", "1")));
     jobs.refuses = true;
@@ -198,8 +195,7 @@ static void test_other_shards_apply_while_a_rejected_job_is_retried(void **state
     assert_int_equal(jobs.accepted[JOB_URGENT], 1);
 }
 
-static void test_read_validation_finds_a_write_behind_garbage(void **state) {
-    (void)state;
+TEST(test_read_validation_finds_a_write_behind_garbage) {
     add_garbage(ENGINE_VERSION, DELETED_KEYS);
     const struct command_span span = {KEY("a"), KEY("y")};
     struct codec_writer w = codec_rewrite(&message);
@@ -211,8 +207,7 @@ static void test_read_validation_finds_a_write_behind_garbage(void **state) {
 }
 
 // Regression: each range was walked in full, so these took a hundred passes.
-static void test_overlapping_reads_take_one_pass(void **state) {
-    (void)state;
+TEST(test_overlapping_reads_take_one_pass) {
     enum { KEYS = 100 };
     uint8_t keys[KEYS][6];
     struct command_span reads[KEYS];
@@ -235,8 +230,7 @@ static void test_overlapping_reads_take_one_pass(void **state) {
     }
 }
 
-static void test_point_read_over_collected_versions_waits_for_a_job(void **state) {
-    (void)state;
+TEST(test_point_read_over_collected_versions_waits_for_a_job) {
     struct engine_batch *batch = engine_batch_create(store);
     uint8_t key[MVCC_KEY_SIZE_MAX];
     for (struct hlc_ts ts = {1}; ts.v < 1000; ts.v++) {
@@ -263,8 +257,7 @@ static struct slice put_records(uint64_t txn, struct slice value) {
     return buf_slice(&f.payload);
 }
 
-static void test_overwriting_large_records_waits_for_a_job(void **state) {
-    (void)state;
+TEST(test_overwriting_large_records_waits_for_a_job) {
     static const uint8_t bytes[STEPS << 10];
     const struct slice large = slice_make(bytes, sizeof(bytes));
     apply_set_range(f.apply, ONE, RECORD(""), RECORD("z"));
@@ -302,8 +295,7 @@ static struct slice fill_and_delete(uint64_t txn, struct slice start, struct sli
     return buf_slice(&f.payload);
 }
 
-static void test_a_large_delete_needs_records_and_a_new_leader(void **state) {
-    (void)state;
+TEST(test_a_large_delete_needs_records_and_a_new_leader) {
     const uint8_t newest = fixture_version;
     fixture_version = CLUSTER_VERSION_14;
     assert_int_equal(apply_by_job(fill_and_delete(1, KEY(""), KEY("y"))),
@@ -322,8 +314,7 @@ static void test_a_large_delete_needs_records_and_a_new_leader(void **state) {
                      STATUS_NOT_FOUND);
 }
 
-static void test_prepare_and_commit_each_wait_for_their_walk(void **state) {
-    (void)state;
+TEST(test_prepare_and_commit_each_wait_for_their_walk) {
     add_garbage(ENGINE_VERSION, TOMBSTONES);
     (void)fixture_run(&f, 1, OPS(PUT("i", "1")));
     assert_int_equal(apply_by_job(prepare(OPS(DELETE_RANGE("a", "y")))), STATUS_OK);
@@ -331,8 +322,7 @@ static void test_prepare_and_commit_each_wait_for_their_walk(void **state) {
     assert_string_equal(fixture_get(&f, "i"), "-");
 }
 
-static void test_late_merge_reaches_all_newer_versions(void **state) {
-    (void)state;
+TEST(test_late_merge_reaches_all_newer_versions) {
     (void)fixture_apply(&f, 1, prepare(OPS(COUNT_UP("n"))));
     const struct hlc_ts prepared = f.clock;
     for (int i = 0; i < 2 * STEPS; i++) {
@@ -349,16 +339,14 @@ static void test_late_merge_reaches_all_newer_versions(void **state) {
 
 // Regression: an entry read a counter, wrote the batch with an earlier increment, and then added to
 // the version that it had read first.
-static void test_walk_sees_a_merge_of_the_same_turn(void **state) {
-    (void)state;
+TEST(test_walk_sees_a_merge_of_the_same_turn) {
     const struct apply_query newest = {APPLY_WALK_VERSION, KEY("n"), .ts = HLC_MAX};
     (void)fixture_run(&f, 1, OPS(COUNT_UP("n")));
     assert_int_equal(apply__walk(f.apply, newest)->ts.v, f.clock.v);
 }
 
 // Regression: an ABSORB stored its proofs, and then repeated its reads outside the turn's budget.
-static void test_cached_read_survives_a_write_of_proofs(void **state) {
-    (void)state;
+TEST(test_cached_read_survives_a_write_of_proofs) {
     const struct apply_query newer = {APPLY_WALK_NEWER, KEY("n"), .ts = {1}};
     (void)fixture_run(&f, 1, OPS(COUNT_UP("n")));
     (void)apply_reader(f.apply);
@@ -380,8 +368,7 @@ static struct slice merge_commit(uint64_t id, enum command_merge_type type, stru
     return buf_slice(&f.payload);
 }
 
-static void test_late_register_write_reads_no_newer_versions(void **state) {
-    (void)state;
+TEST(test_late_register_write_reads_no_newer_versions) {
     (void)fixture_apply(
         &f, 1, prepare_part(merge_commit(9999, COMMAND_MERGE_REGISTER, SLICE_LITERAL("old"))));
     const struct hlc_ts prepared = f.clock;
@@ -395,8 +382,7 @@ static void test_late_register_write_reads_no_newer_versions(void **state) {
 }
 
 // The entries add up to 240 KiB, and their versions to 7 MiB.
-static void test_merges_into_a_large_set_count_their_results(void **state) {
-    (void)state;
+TEST(test_merges_into_a_large_set_count_their_results) {
     struct apply_result result;
     for (uint8_t i = 1; i <= 60; i++) {
         const uint8_t element[COMMAND_MERGE_ELEMENT_SIZE_MAX] = {i};
@@ -406,8 +392,7 @@ static void test_merges_into_a_large_set_count_their_results(void **state) {
     assert_int_equal(result.merged_size / COMMAND_MERGE_ELEMENT_SIZE_MAX, 60);
 }
 
-static void test_absorb_waits_for_the_walk_of_a_crossing_commit(void **state) {
-    (void)state;
+TEST(test_absorb_waits_for_the_walk_of_a_crossing_commit) {
     const struct shard_id right = {2};
     uint8_t cede[SHARD_MERGE_ENTRY_SIZE_MAX];
     apply_set_range(f.apply, right, KEY("z"), KEY("zz"));
@@ -446,8 +431,7 @@ static void expect_equal_replicas(void) {
     assert_int_equal(digests[0], digests[1]);
 }
 
-static void test_late_consume_searches_the_journal_in_a_job(void **state) {
-    (void)state;
+TEST(test_late_consume_searches_the_journal_in_a_job) {
     apply_to_both(commit(OPS(EMIT("a", "1", 0))));
     const struct hlc_ts emitted = f.clock;
     struct codec_writer w = codec_rewrite(&message);
@@ -485,8 +469,7 @@ static int count_messages(struct fixture *on) {
     return st == STATUS_OK ? count : -(int)st;
 }
 
-static void test_scan_sees_what_is_written_into_a_gap(void **state) {
-    (void)state;
+TEST(test_scan_sees_what_is_written_into_a_gap) {
     add_garbage(ENGINE_EFFECT, TOMBSTONES);
     (void)fixture_run(&f, 1, OPS(EMIT("a", "1", 0)));
     assert_int_equal(count_messages(&f), -STATUS_NOT_CACHED);
@@ -501,8 +484,7 @@ static void test_scan_sees_what_is_written_into_a_gap(void **state) {
     assert_int_equal(jobs.accepted[JOB_URGENT], 1);
 }
 
-static void test_scan_reports_an_error_behind_tombstones(void **state) {
-    (void)state;
+TEST(test_scan_reports_an_error_behind_tombstones) {
     const struct command_effect effect = {
         KEY("a"), 1, {fixture_run(&leader, 1, OPS(EMIT("a", "1", 0))).timestamp, 0}};
     uint8_t key[OUTBOX_KEY_SIZE_MAX];
@@ -544,8 +526,7 @@ static void expect_scans_beside_garbage(struct mvcc_reader *reader, enum status 
     mvcc_reader_destroy(reader);
 }
 
-static void test_bounded_reader_stays_out_of_a_removed_neighbor(void **state) {
-    (void)state;
+TEST(test_bounded_reader_stays_out_of_a_removed_neighbor) {
     add_garbage(ENGINE_VERSION, REMOVED_RANGE);
     (void)fixture_run(&f, 1, OPS(PUT("a", "1"), PUT("i", "1")));
     struct engine_view view;
@@ -555,8 +536,7 @@ static void test_bounded_reader_stays_out_of_a_removed_neighbor(void **state) {
     expect_scans_beside_garbage(mvcc_reader_create_bounded(&view.base), STATUS_OK);
 }
 
-static void test_midpoint_is_found_by_a_job(void **state) {
-    (void)state;
+TEST(test_midpoint_is_found_by_a_job) {
     struct bytes *key = NULL;
     (void)fixture_run(&f, 1, OPS(PUT("a", "1"), PUT("b", "1")));
     assert_false(apply_middle_poll(f.apply, ONE, &key));
@@ -599,8 +579,7 @@ static void install_snapshot(void) {
     f.machine->ingest_end(f.apply, ONE, f.index[0], SLICE_EMPTY);
 }
 
-static void test_snapshot_drops_the_results_of_jobs(void **state) {
-    (void)state;
+TEST(test_snapshot_drops_the_results_of_jobs) {
     add_garbage(ENGINE_VERSION, TOMBSTONES);
     add_garbage(ENGINE_EFFECT, TOMBSTONES);
     (void)fixture_run(&f, 1, OPS(PUT("a", "1")));
@@ -626,16 +605,14 @@ static void diverge(void) {
     write_buffer_write_oldest(f.engine);
 }
 
-static void test_snapshot_replaces_what_lies_behind_tombstones(void **state) {
-    (void)state;
+TEST(test_snapshot_replaces_what_lies_behind_tombstones) {
     diverge();
     install_snapshot();
     assert_int_equal(lock_table_count(apply_locks(f.apply, ONE)), 1);
     expect_equal_replicas();
 }
 
-static void test_staged_snapshot_is_installed_before_the_first_turn(void **state) {
-    (void)state;
+TEST(test_staged_snapshot_is_installed_before_the_first_turn) {
     diverge();
     assert_true(f.machine->stage_begin(f.apply, ONE, NULL));
     send_chunks();
@@ -662,8 +639,7 @@ static int install_staged(void) {
     return waits;
 }
 
-static void test_stage_is_moved_past_the_tombstones_of_an_earlier_one(void **state) {
-    (void)state;
+TEST(test_stage_is_moved_past_the_tombstones_of_an_earlier_one) {
     apply_to_both(commit(OPS(PUT("a", "1"))));
     leader.next_id = f.next_id;
     for (int i = 0; i < 2 * STEPS; i++) {
@@ -695,8 +671,7 @@ static void cache_dead_span(void) {
     assert_int_equal(fixture_apply(&f, 1, validate(f.clock)).status, STATUS_OK);
 }
 
-static void test_validation_skips_dead_rows_but_not_a_late_commit(void **state) {
-    (void)state;
+TEST(test_validation_skips_dead_rows_but_not_a_late_commit) {
     cache_dead_span();
     const struct hlc_ts before = f.clock;
     assert_int_equal(fixture_apply(&f, 1, prepare(OPS(PUT("g\5", "1")))).status, STATUS_OK);
@@ -709,7 +684,7 @@ static void test_validation_skips_dead_rows_but_not_a_late_commit(void **state) 
     assert_int_equal(fixture_apply(&f, 1, validate(before)).status, STATUS_ABORTED_RETRY);
 }
 
-static void test_snapshot_cuts_dead_spans(void **state) {
+TEST(test_snapshot_cuts_dead_spans) {
     for (int staged = 0; staged < 2; staged++) {
         (void)teardown(state);
         (void)setup(state);
@@ -725,37 +700,4 @@ static void test_snapshot_cuts_dead_spans(void **state) {
         assert_string_equal(fixture_get(&f, "i"), "1");
         assert_null(mvcc_spans_violation(apply_store(f.apply)));
     }
-}
-
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        CASE(test_range_delete_behind_garbage_waits_for_a_job),
-        CASE(test_other_shards_apply_while_a_rejected_job_is_retried),
-        CASE(test_read_validation_finds_a_write_behind_garbage),
-        CASE(test_overlapping_reads_take_one_pass),
-        CASE(test_point_read_over_collected_versions_waits_for_a_job),
-        CASE(test_overwriting_large_records_waits_for_a_job),
-        CASE(test_a_large_delete_needs_records_and_a_new_leader),
-        CASE(test_prepare_and_commit_each_wait_for_their_walk),
-        CASE(test_late_merge_reaches_all_newer_versions),
-        CASE(test_walk_sees_a_merge_of_the_same_turn),
-        CASE(test_late_register_write_reads_no_newer_versions),
-        CASE(test_merges_into_a_large_set_count_their_results),
-        CASE(test_cached_read_survives_a_write_of_proofs),
-        CASE(test_absorb_waits_for_the_walk_of_a_crossing_commit),
-        CASE(test_late_consume_searches_the_journal_in_a_job),
-        CASE(test_scan_sees_what_is_written_into_a_gap),
-        CASE(test_scan_reports_an_error_behind_tombstones),
-        CASE(test_bounded_reader_stays_out_of_a_removed_neighbor),
-        CASE(test_midpoint_is_found_by_a_job),
-        CASE(test_snapshot_drops_the_results_of_jobs),
-        CASE(test_snapshot_replaces_what_lies_behind_tombstones),
-        CASE(test_stage_is_moved_past_the_tombstones_of_an_earlier_one),
-        CASE(test_staged_snapshot_is_installed_before_the_first_turn),
-        CASE(test_validation_skips_dead_rows_but_not_a_late_commit),
-        CASE(test_snapshot_cuts_dead_spans),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,16 +2,12 @@
 // Keys that expire, as the log sees them: the rules of docs/internals/protocols/expiry.md. How they
 // leave the disk is in apply_retain_test.c.
 #include "dataplane/base/mark.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/command/command_merge.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
 
@@ -35,6 +31,8 @@ static int teardown(void **state) {
     buf_deinit(&message);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static void next_entry_at(uint64_t ts) {
     assert_true(f.clock.v < ts);
@@ -96,8 +94,7 @@ static struct command_txn_answer answer_to(struct slice payload) {
 
 // --- One shard
 
-static void test_conditions_see_a_delete_at_the_expiry(void **state) {
-    (void)state;
+TEST(test_conditions_see_a_delete_at_the_expiry) {
     const uint64_t written = run(OPS(PUT_UNTIL("a", "1", END), PUT_UNTIL("b", "1", LATER)));
     assert_true(holds(VERSION_IS("a", written)));
     next_entry_at(END - 1);
@@ -112,8 +109,7 @@ static void test_conditions_see_a_delete_at_the_expiry(void **state) {
     assert_false(holds(VALUE_IS("b", "1")));
 }
 
-static void test_a_put_replaces_the_expiry_of_the_one_before(void **state) {
-    (void)state;
+TEST(test_a_put_replaces_the_expiry_of_the_one_before) {
     (void)run(OPS(PUT_UNTIL("a", "1", END), PUT("b", "1")));
     (void)run(OPS(PUT("a", "2"), PUT_UNTIL("b", "2", END)));
     next_entry_at(END);
@@ -121,8 +117,7 @@ static void test_a_put_replaces_the_expiry_of_the_one_before(void **state) {
     assert_true(holds(ABSENT("b")));
 }
 
-static void test_a_put_that_is_born_expired_is_a_delete_at_its_commit(void **state) {
-    (void)state;
+TEST(test_a_put_that_is_born_expired_is_a_delete_at_its_commit) {
     const uint64_t first = run(OPS(PUT("a", "1"), PUT("b", "1")));
     next_entry_at(LATER);
     (void)run(OPS(PUT_UNTIL("a", "2", END), PUT_UNTIL("b", "2", LATER)));
@@ -133,8 +128,7 @@ static void test_a_put_that_is_born_expired_is_a_delete_at_its_commit(void **sta
     assert_int_equal(mark_count("apply.born_expired"), 2);
 }
 
-static void test_a_read_conflicts_with_an_expiry_behind_its_snapshot(void **state) {
-    (void)state;
+TEST(test_a_read_conflicts_with_an_expiry_behind_its_snapshot) {
     const uint64_t snapshot =
         run(OPS(PUT("a", "1"), PUT_UNTIL("b", "1", LATER), PUT_UNTIL("c", "1", END)));
     next_entry_at(END - 2);
@@ -154,8 +148,7 @@ static void test_a_read_conflicts_with_an_expiry_behind_its_snapshot(void **stat
                      STATUS_OK);
 }
 
-static void test_a_range_delete_neither_counts_nor_deletes_what_has_expired(void **state) {
-    (void)state;
+TEST(test_a_range_delete_neither_counts_nor_deletes_what_has_expired) {
     enum { MANY_END = 50000 };
     char key[16];
     for (int i = 0; i < COMMAND_OPS_MAX; i++) {
@@ -177,8 +170,7 @@ static int64_t number_of(struct slice key) {
     return number;
 }
 
-static void test_a_merge_meets_a_plain_value_until_it_expires(void **state) {
-    (void)state;
+TEST(test_a_merge_meets_a_plain_value_until_it_expires) {
     (void)run(OPS(PUT_UNTIL("a", "plain", END), COUNT_UP("b")));
     (void)run(OPS(PUT_UNTIL("b", "plain", END)));  // what merges have gathered has it too
     assert_int_equal(fixture_run(&f, 1, OPS(COUNT_UP("b"))).status, STATUS_FAILED_PRECONDITION);
@@ -193,8 +185,7 @@ static void test_a_merge_meets_a_plain_value_until_it_expires(void **state) {
 }
 
 // Goal: the store shows an expiry above the counter, which is only gathered.
-static void test_a_counter_that_replaces_an_expiring_value_lives_on(void **state) {
-    (void)state;
+TEST(test_a_counter_that_replaces_an_expiring_value_lives_on) {
     (void)run(OPS(PUT_UNTIL("a", "plain", END)));
     struct codec_writer w = writer(&message);
     command_merge_encode(&w, &(struct command_merge){.type = COMMAND_MERGE_COUNTER,
@@ -210,8 +201,7 @@ static void test_a_counter_that_replaces_an_expiring_value_lives_on(void **state
     assert_int_equal(number_of(KEY("a")), 8);
 }
 
-static void test_a_repeat_is_known_whatever_default_it_carries(void **state) {
-    (void)state;
+TEST(test_a_repeat_is_known_whatever_default_it_carries) {
     f.next_id++;
     assert_int_equal(fixture_apply(&f, 1, put_with(COMMAND_EXPIRES_BY_DEFAULT, 2)).status,
                      STATUS_OK);
@@ -259,8 +249,7 @@ static struct slice part_of(const struct op *ops) {
     return fixture_commit(&f, fixture_id(++f.next_id), ops);
 }
 
-static void test_until_is_the_first_expiry_of_what_was_read_or_required(void **state) {
-    (void)state;
+TEST(test_until_is_the_first_expiry_of_what_was_read_or_required) {
     const uint64_t snapshot =
         run(OPS(PUT("a", "1"), PUT_UNTIL("b", "1", LATER), PUT_UNTIL("c", "1", END)));
     assert_int_equal(until_of(part_of(OPS(EXISTS("b"), EXISTS("c"), EXISTS("a")))), END);
@@ -274,8 +263,7 @@ static void test_until_is_the_first_expiry_of_what_was_read_or_required(void **s
     assert_int_equal(prepare(part_of(OPS(EXISTS("c")))).reason, COMMAND_REASON_CONDITION);
 }
 
-static void test_until_is_told_again_after_the_expiry_and_after_a_restart(void **state) {
-    (void)state;
+TEST(test_until_is_told_again_after_the_expiry_and_after_a_restart) {
     (void)run(OPS(PUT_UNTIL("a", "1", END)));
     const struct command_txn_answer first = prepare(part_of(OPS(EXISTS("a"))));
     f.machine->end(f.machine->ctx);
@@ -292,8 +280,7 @@ static void test_until_is_told_again_after_the_expiry_and_after_a_restart(void *
     assert_int_equal(resolve(COMMAND_DECIDE_COMMIT, END - 1).state, COMMAND_TXN_COMMITTED);
 }
 
-static void test_mutations_go_by_the_commit_timestamp(void **state) {
-    (void)state;
+TEST(test_mutations_go_by_the_commit_timestamp) {
     (void)run(OPS(PUT_UNTIL("k", "1", END - 1), PUT_UNTIL("l", "1", END + 1)));
     f.next_id++;
     (void)prepare(put_with(COMMAND_EXPIRES_AFTER, 3));
@@ -309,8 +296,7 @@ static void test_mutations_go_by_the_commit_timestamp(void **state) {
     assert_int_equal(read_at(KEY("l"), LATER).ts.v, END);
 }
 
-static void test_commit_before_bounds_the_commit_timestamp(void **state) {
-    (void)state;
+TEST(test_commit_before_bounds_the_commit_timestamp) {
     const struct slice commit = part_of(OPS(ABSENT("b"), BEFORE("a", END)));
     assert_non_null(command_too_new(COMMAND_COMMIT, commit, CLUSTER_VERSION_10));
     assert_null(command_too_new(COMMAND_COMMIT, commit, CLUSTER_VERSION_COMMIT_BEFORE));
@@ -322,23 +308,4 @@ static void test_commit_before_bounds_the_commit_timestamp(void **state) {
                      STATUS_CONDITION_FAILED);
     assert_string_equal(fixture_get(&f, "a"), "live");
     assert_int_equal(prepare(part_of(OPS(BEFORE("a", END)))).reason, COMMAND_REASON_CONDITION);
-}
-
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_conditions_see_a_delete_at_the_expiry),
-        TEST(test_a_put_replaces_the_expiry_of_the_one_before),
-        TEST(test_a_put_that_is_born_expired_is_a_delete_at_its_commit),
-        TEST(test_a_read_conflicts_with_an_expiry_behind_its_snapshot),
-        TEST(test_a_range_delete_neither_counts_nor_deletes_what_has_expired),
-        TEST(test_a_merge_meets_a_plain_value_until_it_expires),
-        TEST(test_a_counter_that_replaces_an_expiring_value_lives_on),
-        TEST(test_a_repeat_is_known_whatever_default_it_carries),
-        TEST(test_until_is_the_first_expiry_of_what_was_read_or_required),
-        TEST(test_until_is_told_again_after_the_expiry_and_after_a_restart),
-        TEST(test_mutations_go_by_the_commit_timestamp),
-        TEST(test_commit_before_bounds_the_commit_timestamp),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,16 +2,12 @@
 // The cleanup after shard merges frees space and changes no answer.
 #include "dataplane/base/mark.h"
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/apply/absorb_fixture.h"
 #include "txn/apply/apply_absorb.h"
 #include "txn/apply/apply_sweep.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { COMMITS = 20 };
 
@@ -36,9 +32,10 @@ static void start_copy(void) {
     assert_int_equal(stored_outcomes(), COMMITS + 5);
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // Regression: each split or merge restarted the copy, and each half made its own.
-static void test_splits_and_merges_share_one_copy(void **state) {
-    (void)state;
+TEST(test_splits_and_merges_share_one_copy) {
     start_copy();
     for (int i = 0; i < 3; i++) {
         assert_int_equal(split("bcd"[i]), STATUS_OK);
@@ -57,8 +54,7 @@ static void test_splits_and_merges_share_one_copy(void **state) {
     assert_int_equal(stored_outcomes(), 0);
 }
 
-static void test_an_abandoned_copy_is_removed(void **state) {
-    (void)state;
+TEST(test_an_abandoned_copy_is_removed) {
     start_copy();
     restart();
     assert_int_equal(apply_flatten(eager.apply, 5, false), APPLY_FLATTEN_IDLE);
@@ -69,8 +65,7 @@ static void test_an_abandoned_copy_is_removed(void **state) {
     assert_int_equal(stored_outcomes(), 0);
 }
 
-static void test_a_full_disk_waits_for_the_outcomes_to_expire(void **state) {
-    (void)state;
+TEST(test_a_full_disk_waits_for_the_outcomes_to_expire) {
     start_copy();
     (void)apply_flatten(eager.apply, 5, false);
     (void)apply_flatten(eager.apply, 5, true);
@@ -83,8 +78,7 @@ static void test_a_full_disk_waits_for_the_outcomes_to_expire(void **state) {
     assert_int_equal(stored_outcomes(), 0);
 }
 
-static void test_separate_merges_do_not_each_copy_their_ancestor(void **state) {
-    (void)state;
+TEST(test_separate_merges_do_not_each_copy_their_ancestor) {
     (void)commit(1, OPS(PUT("a", "1")));
     for (const char *at = "bcdefgh"; *at != 0; at++) {
         assert_int_equal(split(*at), STATUS_OK);
@@ -98,8 +92,7 @@ static void test_separate_merges_do_not_each_copy_their_ancestor(void **state) {
 
 // The copy leaves a shared space to a sibling for which the outcome has expired. A crash then
 // undoes the copy, so compactions must not have followed that sibling.
-static void test_a_copy_during_a_flush_survives_a_crash(void **state) {
-    (void)state;
+TEST(test_a_copy_during_a_flush_survives_a_crash) {
     (void)commit(1, OPS(PUT("k", "1")));
     assert_int_equal(split('f'), STATUS_OK);
     for (uint64_t txn = 2; txn <= COMMITS; txn++) {
@@ -124,8 +117,7 @@ static void test_a_copy_during_a_flush_survives_a_crash(void **state) {
     assert_int_equal(outcome_of('k', 1), STATUS_OK);
 }
 
-static void test_a_copy_keeps_the_winner_of_a_later_merge(void **state) {
-    (void)state;
+TEST(test_a_copy_keeps_the_winner_of_a_later_merge) {
     (void)commit(1, OPS(PUT("x", "1")));
     merge_and_split();
     pass_hours('z', 10);
@@ -142,8 +134,7 @@ static void count_report(void *ctx, const struct apply_unforgotten *record) {
     ++*(int *)ctx;
 }
 
-static void test_a_shard_that_keeps_merging_reports_unforgotten_records(void **state) {
-    (void)state;
+TEST(test_a_shard_that_keeps_merging_reports_unforgotten_records) {
     int reports = 0;
     commit_part(1, 1, "az");
     commit_part(2, 1, "bz");
@@ -194,8 +185,7 @@ static void random_step(struct prng *prng) {
     }
 }
 
-static void test_the_layout_of_spaces_changes_no_answer(void **state) {
-    (void)state;
+TEST(test_the_layout_of_spaces_changes_no_answer) {
     mark_reset_all();
     for (uint64_t seed = 1; seed <= 40; seed++) {
         struct prng prng;
@@ -208,23 +198,6 @@ static void test_the_layout_of_spaces_changes_no_answer(void **state) {
     assert_true(mark_count("apply.flattened") > 40 && mark_count("apply.absorb_resolves") > 0);
 }
 
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_splits_and_merges_share_one_copy, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_an_abandoned_copy_is_removed, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_full_disk_waits_for_the_outcomes_to_expire, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_separate_merges_do_not_each_copy_their_ancestor, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_copy_during_a_flush_survives_a_crash, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_copy_keeps_the_winner_of_a_later_merge, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_shard_that_keeps_merging_reports_unforgotten_records,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_the_layout_of_spaces_changes_no_answer, setup,
-                                        teardown),
-    };
+void test_program_setup(void) {
     fixture_version = 0;  // receipts need no copies
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,13 +2,8 @@
 // The rules of docs/internals/protocols/followers.md.
 #include "txn/apply/apply_follower.h"
 
+#include "tests/lib/test.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 #define ONE       ((struct shard_id){1})
 #define SECOND_US UINT64_C(1000000)
@@ -38,6 +33,8 @@ static int teardown(void **state) {
     engine_close(f.engine);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static void restart(void) {
     fixture_flush(&f);
@@ -87,8 +84,7 @@ static const struct command_held *held(void) {
     return apply_held(f.apply, ONE);
 }
 
-static void test_the_oldest_follower_holds_the_threshold_until_it_leaves(void **state) {
-    (void)state;
+TEST(test_the_oldest_follower_holds_the_threshold_until_it_leaves) {
     const struct hlc_ts first = write_later(1);
     const struct hlc_ts second = write_later(1);
     const struct hlc_ts third = write_later(1);
@@ -111,8 +107,7 @@ static void test_the_oldest_follower_holds_the_threshold_until_it_leaves(void **
     assert_int_equal(held()->followers.count, 0);
 }
 
-static void test_a_record_keeps_its_range_and_never_moves_back(void **state) {
-    (void)state;
+TEST(test_a_record_keeps_its_range_and_never_moves_back) {
     const struct hlc_ts first = write_later(1);
     const struct hlc_ts second = write_later(1);
     assert_int_equal(CLAIM(1, second, .state = SLICE_LITERAL("kept")), STATUS_OK);
@@ -127,8 +122,7 @@ static void test_a_record_keeps_its_range_and_never_moves_back(void **state) {
     assert_true(slice_equal(stored->state, SLICE_LITERAL("kept")));
 }
 
-static void test_a_rival_needs_a_higher_fence_or_the_end_of_the_lease(void **state) {
-    (void)state;
+TEST(test_a_rival_needs_a_higher_fence_or_the_end_of_the_lease) {
     assert_int_equal(CLAIM(1, .fence = 5, .process = 1), STATUS_OK);
     assert_int_equal(CLAIM(1, .fence = 5, .process = 2), STATUS_ALREADY_EXISTS);
     assert_int_equal(CLAIM(1, .process = 2), STATUS_ALREADY_EXISTS);
@@ -142,8 +136,7 @@ static void test_a_rival_needs_a_higher_fence_or_the_end_of_the_lease(void **sta
     assert_int_equal(SAVE(1, .fence = 6, .process = 2), STATUS_FAILED_PRECONDITION);
 }
 
-static void test_a_record_replaces_its_pin_for_good(void **state) {
-    (void)state;
+TEST(test_a_record_replaces_its_pin_for_good) {
     const struct command_retain pin = {COMMAND_RETAIN_PIN, write_later(1), 1, HOUR_US,
                                        .effects = true};
     struct command_retain claim =
@@ -159,8 +152,7 @@ static void test_a_record_replaces_its_pin_for_good(void **state) {
     assert_int_equal(apply_order(pin), STATUS_FAILED_PRECONDITION);
 }
 
-static void test_a_keyspace_has_a_bounded_number_of_followers(void **state) {
-    (void)state;
+TEST(test_a_keyspace_has_a_bounded_number_of_followers) {
     for (uint64_t id = 1; id <= COMMAND_FOLLOWERS_MAX; id++) {
         assert_int_equal(CLAIM(.id = id), STATUS_OK);
     }
@@ -171,8 +163,7 @@ static void test_a_keyspace_has_a_bounded_number_of_followers(void **state) {
         STATUS_OK);
 }
 
-static void test_a_copy_from_before_a_claim_releases_nothing(void **state) {
-    (void)state;
+TEST(test_a_copy_from_before_a_claim_releases_nothing) {
     const struct hlc_ts first = write_later(1);
     const struct hlc_ts claimed = write_later(1);
     const struct hlc_ts last = write_later(1);
@@ -189,8 +180,7 @@ static bool is_due(struct hlc_ts at) {
                              HOUR_US);
 }
 
-static void test_an_idle_shard_moves_its_hold_only_for_a_reason(void **state) {
-    (void)state;
+TEST(test_an_idle_shard_moves_its_hold_only_for_a_reason) {
     const struct hlc_ts written = write_later(1);
     const struct hlc_ts later = hlc_add_us(written, HOUR_US);
     assert_int_equal(hold(COMMAND_RETAIN_HOLD, written, written), STATUS_OK);
@@ -208,8 +198,7 @@ static enum status check(enum command_retain_action action, uint64_t id, struct 
     return apply_order((struct command_retain){action, at, id, .until_min = other});
 }
 
-static void test_a_shard_remembers_that_it_lacked_a_completed_check(void **state) {
-    (void)state;
+TEST(test_a_shard_remembers_that_it_lacked_a_completed_check) {
     const struct hlc_ts first = write_later(1);
     const struct hlc_ts lost = write_later(1);
     assert_int_equal(check(COMMAND_RETAIN_CHECK, 1, first, HLC_ZERO), STATUS_OK);
@@ -221,8 +210,7 @@ static void test_a_shard_remembers_that_it_lacked_a_completed_check(void **state
     assert_int_equal(held()->checks.missed.v, lost.v);
 }
 
-static void test_a_missed_check_stops_the_earlier_followers_until_they_start_over(void **state) {
-    (void)state;
+TEST(test_a_missed_check_stops_the_earlier_followers_until_they_start_over) {
     const struct hlc_ts at = write_later(1);
     assert_int_equal(CLAIM(1, .at = at), STATUS_OK);
     assert_int_equal(CLAIM(2, .at = at), STATUS_OK);
@@ -240,21 +228,4 @@ static void test_a_missed_check_stops_the_earlier_followers_until_they_start_ove
     old_chain.until_min = at;
     assert_int_equal(apply_order(old_chain), STATUS_SNAPSHOT_TOO_OLD);
     assert_int_equal(SAVE(2, .at = f.clock), STATUS_OK);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_the_oldest_follower_holds_the_threshold_until_it_leaves),
-        TEST(test_a_record_keeps_its_range_and_never_moves_back),
-        TEST(test_a_rival_needs_a_higher_fence_or_the_end_of_the_lease),
-        TEST(test_a_record_replaces_its_pin_for_good),
-        TEST(test_a_keyspace_has_a_bounded_number_of_followers),
-        TEST(test_a_copy_from_before_a_claim_releases_nothing),
-        TEST(test_an_idle_shard_moves_its_hold_only_for_a_reason),
-        TEST(test_a_shard_remembers_that_it_lacked_a_completed_check),
-        TEST(test_a_missed_check_stops_the_earlier_followers_until_they_start_over),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

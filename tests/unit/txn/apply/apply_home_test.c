@@ -2,16 +2,11 @@
 // Writes in a home, where they meet prepared transactions, retries and garbage collection.
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/apply/apply_sweep.h"
 #include "txn/command/command_txn.h"
 #include "txn/crdt/crdt.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 #define KEY        SLICE_LITERAL("\x10\0\0\x10n")
 #define COUNTER(n) ((struct command_merge){COMMAND_MERGE_COUNTER, .amount = (n)})
@@ -39,6 +34,8 @@ static int teardown(void **state) {
     buf_deinit(&message);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 // A merge without a type is a delete.
 static struct slice commit_of(uint64_t id, struct command_merge merge) {
@@ -110,8 +107,7 @@ static void join(uint64_t id, uint64_t known, uint64_t at) {
         STATUS_OK);
 }
 
-static void test_a_late_merge_is_in_all_newer_versions(void **state) {
-    (void)state;
+TEST(test_a_late_merge_is_in_all_newer_versions) {
     join(1, 0, 100);
     const struct hlc_ts early = prepare(2, COUNTER(20)).timestamp;
     assert_int_equal(run(3, COUNTER(3)), STATUS_OK);
@@ -121,8 +117,7 @@ static void test_a_late_merge_is_in_all_newer_versions(void **state) {
     assert_value(HLC_MAX, "123");
 }
 
-static void test_limits_count_prepared_merges(void **state) {
-    (void)state;
+TEST(test_limits_count_prepared_merges) {
     assert_int_equal(prepare(1, COUNTER(CRDT_AMOUNT_MAX)).state, COMMAND_TXN_PREPARED);
     const struct command_txn_answer refusal = prepare(2, COUNTER(1));
     assert_int_equal(refusal.reason, COMMAND_REASON_TYPE);
@@ -130,15 +125,13 @@ static void test_limits_count_prepared_merges(void **state) {
     assert_int_equal(run(3, COUNTER(-1)), STATUS_OK);
 }
 
-static void test_a_prepared_sale_holds_its_stock(void **state) {
-    (void)state;
+TEST(test_a_prepared_sale_holds_its_stock) {
     assert_int_equal(run(1, STOCK(1, COMMAND_HOME_STOCK, 1)), STATUS_OK);
     assert_int_equal(prepare(2, STOCK(-1, COMMAND_HOME_STOCK, 1)).state, COMMAND_TXN_PREPARED);
     assert_int_equal(prepare(3, STOCK(-1, COMMAND_HOME_STOCK, 1)).reason, COMMAND_REASON_LOCKED);
 }
 
-static void test_only_the_final_attempt_records_a_lack_of_rights(void **state) {
-    (void)state;
+TEST(test_only_the_final_attempt_records_a_lack_of_rights) {
     assert_int_equal(run(1, STOCK(4, COMMAND_HOME_STOCK, 3)), STATUS_OK);
     assert_int_equal(run(2, STOCK(-3, COMMAND_HOME_STOCK, 3)), STATUS_ABORTED_RETRY);
     assert_int_equal(run(3, STOCK(-3, COMMAND_HOME_STOCK_FINAL, 3)), STATUS_CONDITION_FAILED);
@@ -180,14 +173,12 @@ static void assert_delete_records_the_share(void) {
     assert_value(HLC_MAX, "1");
 }
 
-static void test_a_delete_finds_shares_after_a_restart(void **state) {
-    (void)state;
+TEST(test_a_delete_finds_shares_after_a_restart) {
     join_and_restart();
     assert_delete_records_the_share();
 }
 
-static void test_a_delete_finds_shares_after_a_sweep(void **state) {
-    (void)state;
+TEST(test_a_delete_finds_shares_after_a_sweep) {
     join_and_restart();
     raise_gc();
     struct apply_sweep *sweep = apply_sweep_begin(f.apply);
@@ -199,8 +190,7 @@ static void test_a_delete_finds_shares_after_a_sweep(void **state) {
     assert_delete_records_the_share();
 }
 
-static void test_a_deleted_counter_outlives_garbage_collection(void **state) {
-    (void)state;
+TEST(test_a_deleted_counter_outlives_garbage_collection) {
     set_range();
     join(1, 0, 100);
     assert_int_equal(run(2, (struct command_merge){0}), STATUS_OK);
@@ -236,8 +226,7 @@ static struct command_merge random_join(struct prng *prng, struct slice data) {
 }
 
 // An entry keeps only a part of each old version. The hash is what whole versions lead to.
-static void test_writes_over_large_versions_store_the_same_bytes(void **state) {
-    (void)state;
+TEST(test_writes_over_large_versions_store_the_same_bytes) {
     struct prng prng;
     prng_init(&prng, 1);
     uint64_t hash = 0;
@@ -263,23 +252,4 @@ static void test_writes_over_large_versions_store_the_same_bytes(void **state) {
         hash = hash64(version.meta, hash64(version.value, hash + 16UL * st + version.kind));
     }
     assert_int_equal(hash, UINT64_C(0x729CE7CE39B3D83F));
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_a_late_merge_is_in_all_newer_versions, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_limits_count_prepared_merges, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_prepared_sale_holds_its_stock, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_only_the_final_attempt_records_a_lack_of_rights, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_deleted_counter_outlives_garbage_collection, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_delete_finds_shares_after_a_restart, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_delete_finds_shares_after_a_sweep, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_writes_over_large_versions_store_the_same_bytes, setup,
-                                        teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,17 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Digests, snapshots, sizes and middles that jobs read: as on the loop, and safe to give up.
 #include "tests/lib/fake_jobs.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/apply/apply_reads.h"
 #include "txn/crdt/crdt.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define ONE ((struct shard_id){1})
 
@@ -49,8 +46,9 @@ static int teardown(void **state) {
     return 0;
 }
 
-static void test_digest_of_jobs_is_that_of_its_moment(void **state) {
-    (void)state;
+TEST_FIXTURE(setup, teardown);
+
+TEST(test_digest_of_jobs_is_that_of_its_moment) {
     uint64_t expected = 0;
     assert_int_equal(fixture_digest_shard(&f, ONE, &expected), STATUS_OK);
     apply_set_jobs(f.apply, &jobs.port);
@@ -83,8 +81,7 @@ static void export_all(struct buf *out) {
     m->export_close(m->ctx, export);
 }
 
-static void test_snapshot_of_jobs_has_the_same_bytes(void **state) {
-    (void)state;
+TEST(test_snapshot_of_jobs_has_the_same_bytes) {
     struct buf expected;
     struct buf got;
     export_all(&expected);
@@ -96,8 +93,7 @@ static void test_snapshot_of_jobs_has_the_same_bytes(void **state) {
     buf_deinit(&got);
 }
 
-static void test_walks_may_be_closed_under_their_jobs(void **state) {
-    (void)state;
+TEST(test_walks_may_be_closed_under_their_jobs) {
     struct state_digest_slice slice;
     struct buf chunk = {0};
     bool last = false;
@@ -117,8 +113,7 @@ static void keep_middle(void *ctx, struct apply_quartiles keys) {
     *(struct apply_quartiles *)ctx = keys;
 }
 
-static void test_middle_of_a_job_counts_while_the_range_stays(void **state) {
-    (void)state;
+TEST(test_middle_of_a_job_counts_while_the_range_stays) {
     struct bytes *expected = apply_middle_key(f.apply, ONE);
     struct apply_quartiles got = {0};
     apply_set_jobs(f.apply, &jobs.port);
@@ -137,8 +132,7 @@ static void test_middle_of_a_job_counts_while_the_range_stays(void **state) {
 }
 
 // Regression: the loop read every file's index to size shards, and lost its leaderships.
-static void test_recent_size_is_that_of_a_job_for_the_present_range(void **state) {
-    (void)state;
+TEST(test_recent_size_is_that_of_a_job_for_the_present_range) {
     const struct shard_id two = {2};
     uint64_t size = 0;
     apply_set_range(f.apply, two, SLICE_LITERAL("\0\0\0\2"), SLICE_LITERAL("\0\0\0\3"));
@@ -206,8 +200,7 @@ static uint32_t apply_cold(uint32_t i) {
     return rounds;
 }
 
-static void test_entries_behind_a_deferred_one_are_read_in_parallel(void **state) {
-    (void)state;
+TEST(test_entries_behind_a_deferred_one_are_read_in_parallel) {
     for (uint32_t i = 0; i < COLD_ENTRIES; i++) {
         char key[16];
         (void)snprintf(key, sizeof(key), "k%03u", i);
@@ -239,8 +232,7 @@ static bool prefetches_read(struct slice key, struct hlc_ts snapshot) {
     return apply_try_read(f.apply, key, HLC_MAX, &version) == STATUS_OK;
 }
 
-static void test_a_read_that_is_known_to_be_valid_is_not_prefetched(void **state) {
-    (void)state;
+TEST(test_a_read_that_is_known_to_be_valid_is_not_prefetched) {
     const struct hlc_ts before = f.clock;
     (void)apply__recent_is_unchanged(f.apply, SLICE_LITERAL("\0\0\0\1k"),
                                      before);  // starts recording
@@ -254,8 +246,7 @@ static void test_a_read_that_is_known_to_be_valid_is_not_prefetched(void **state
     fake_jobs_finish(&jobs);
 }
 
-static void test_an_entry_may_read_more_than_any_cache_holds(void **state) {
-    (void)state;
+TEST(test_an_entry_may_read_more_than_any_cache_holds) {
     enum { KEYS = 24 };
     static char value[1000000];
     memset(value, 'v', sizeof(value) - 1);
@@ -343,8 +334,7 @@ static void expect_small_copies(struct slice keyspace, struct command_mutation w
     assert_true(during < before + WRITES_MAX * (int64_t)sizeof(bytes) / 10);
 }
 
-static void test_an_assignment_keeps_no_old_values(void **state) {
-    (void)state;
+TEST(test_an_assignment_keeps_no_old_values) {
     expect_small_copies(PLAIN,
                         merge_of((struct command_merge){COMMAND_MERGE_SET, .assigns = true}));
 }
@@ -357,14 +347,12 @@ static void open_home(void) {
                      STATUS_OK);
 }
 
-static void test_a_delete_in_a_home_keeps_no_old_values(void **state) {
-    (void)state;
+TEST(test_a_delete_in_a_home_keeps_no_old_values) {
     open_home();
     expect_small_copies(HOME, (struct command_mutation){.kind = COMMAND_DELETE});
 }
 
-static void test_a_join_keeps_no_values_that_it_removes(void **state) {
-    (void)state;
+TEST(test_a_join_keeps_no_values_that_it_removes) {
     struct buf join;
     buf_init(&join, 1024);
     struct codec_writer w = codec_rewrite(&join);
@@ -377,8 +365,7 @@ static void test_a_join_keeps_no_values_that_it_removes(void **state) {
     buf_deinit(&join);
 }
 
-static void test_a_record_that_misses_is_read_once(void **state) {
-    (void)state;
+TEST(test_a_record_that_misses_is_read_once) {
     apply_set_range(f.apply, ONE, RECORD, SLICE_LITERAL("\x13\0\0\2"));
     payloads[1] =
         bytes_copy(write_keys(RECORD, 0, 1, (struct command_mutation){.kind = COMMAND_PUT}));
@@ -388,8 +375,7 @@ static void test_a_record_that_misses_is_read_once(void **state) {
     assert_int_equal(jobs.accepted[JOB_URGENT], 1);
 }
 
-static void test_an_id_that_misses_overtakes_the_prefetches(void **state) {
-    (void)state;
+TEST(test_an_id_that_misses_overtakes_the_prefetches) {
     payloads[1] = bytes_copy(fixture_commit(&f, fixture_id(0), OPS(PUT("a", "1"))));
     entries[1].payload = bytes_slice(payloads[1]);
     make_cold();
@@ -401,8 +387,7 @@ static void test_an_id_that_misses_overtakes_the_prefetches(void **state) {
     fake_jobs_finish(&jobs);
 }
 
-static void test_a_removed_replica_leaves_no_page(void **state) {
-    (void)state;
+TEST(test_a_removed_replica_leaves_no_page) {
     const struct slice key = SLICE_LITERAL("\0\0\0\1k099");
     struct mvcc_version version;
     make_cold();
@@ -418,26 +403,4 @@ static void test_a_removed_replica_leaves_no_page(void **state) {
     sim_engine_set_misses(f.engine, 0);
     m->remove(m->ctx, ONE);
     assert_int_equal(apply_try_read(f.apply, key, HLC_MAX, &version), STATUS_NOT_FOUND);
-}
-
-#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_digest_of_jobs_is_that_of_its_moment),
-        TEST(test_snapshot_of_jobs_has_the_same_bytes),
-        TEST(test_walks_may_be_closed_under_their_jobs),
-        TEST(test_entries_behind_a_deferred_one_are_read_in_parallel),
-        TEST(test_an_entry_may_read_more_than_any_cache_holds),
-        TEST(test_an_assignment_keeps_no_old_values),
-        TEST(test_a_delete_in_a_home_keeps_no_old_values),
-        TEST(test_a_join_keeps_no_values_that_it_removes),
-        TEST(test_a_record_that_misses_is_read_once),
-        TEST(test_a_read_that_is_known_to_be_valid_is_not_prefetched),
-        TEST(test_an_id_that_misses_overtakes_the_prefetches),
-        TEST(test_a_removed_replica_leaves_no_page),
-        TEST(test_middle_of_a_job_counts_while_the_range_stays),
-        TEST(test_recent_size_is_that_of_a_job_for_the_present_range),
-    };
-    return cmocka_run_group_tests_name("apply_job", tests, NULL, NULL);
 }

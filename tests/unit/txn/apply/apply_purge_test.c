@@ -1,13 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A purge's walk passes a segment only once its garbage is gone.
+#include "tests/lib/test.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/apply/apply_sweep.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 static enum status finish(struct apply_purge_walk *walk, const struct fixture *f) {
     const struct apply_purge_scope scope = {f->closed, 2, {7, 1}};
@@ -31,8 +26,7 @@ static int count_versions(const struct fixture *f) {
     return count;
 }
 
-static void test_a_purge_fails_until_the_filter_drops_the_garbage(void **state) {
-    (void)state;
+TEST(test_a_purge_fails_until_the_filter_drops_the_garbage) {
     for (uint64_t size = 1; size <= 1024; size *= 2) {
         struct fixture f = {0};
         fixture_open(&f, sim_engine_create(&(struct sim_engine_options){0}));
@@ -60,11 +54,4 @@ static void test_a_purge_fails_until_the_filter_drops_the_garbage(void **state) 
         fixture_close(&f);
         engine_close(f.engine);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_purge_fails_until_the_filter_drops_the_garbage),
-    };
-    return cmocka_run_group_tests_name("apply_purge", tests, NULL, NULL);
 }

@@ -3,19 +3,15 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/prng.h"
 #include "tests/lib/fake_jobs.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/apply/absorb_fixture.h"
 #include "txn/apply/apply_absorb.h"
 #include "txn/apply/apply_preview.h"
 #include "txn/apply/apply_reads.h"
 #include "txn/apply/apply_sweep.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { RECEIPTS = 0x1E, PREPARED = 0x1F, OUTCOMES = 0x11, RECORDS = 0x14 };
 
@@ -43,8 +39,9 @@ static int setup_receipts(void **state) {
     return setup(state);
 }
 
-static void test_a_cross_shard_commit_leaves_one_record(void **state) {
-    (void)state;
+TEST_FIXTURE(setup_receipts, teardown);
+
+TEST(test_a_cross_shard_commit_leaves_one_record) {
     for (uint64_t attempt = 1; attempt <= 3; attempt++) {
         prepare(1, attempt, "an");
         assert_int_equal(resolve('a', 1, attempt, COMMAND_DECIDE_ABORT), COMMAND_TXN_ABORTED);
@@ -61,8 +58,7 @@ static void test_a_cross_shard_commit_leaves_one_record(void **state) {
 }
 
 // Regression: each descendant's snapshot had all outcomes of its ancestor.
-static void test_snapshots_of_descendants_have_each_receipt_once(void **state) {
-    (void)state;
+TEST(test_snapshots_of_descendants_have_each_receipt_once) {
     const char *keys[] = {"a", "b", "c", "d"};
     for (uint64_t txn = 0; txn < 40; txn++) {
         assert_int_equal(commit(txn, OPS(PUT(keys[txn % 4], "1"))).status, STATUS_OK);
@@ -88,8 +84,7 @@ static void fold(char checked) {
 }
 
 // Regression: each move between a split and a merge left another copy, and another space to search.
-static void test_moves_and_merges_do_not_multiply_receipts(void **state) {
-    (void)state;
+TEST(test_moves_and_merges_do_not_multiply_receipts) {
     enum { COUNT = 40, ROUNDS = 20 };
     const uint64_t folded = mark_count("apply.inherited_space_folded");
     assert_int_equal(commit(0, OPS(PUT("a", "1"))).status, STATUS_OK);
@@ -114,8 +109,7 @@ static void test_moves_and_merges_do_not_multiply_receipts(void **state) {
 }
 
 // Regression: only a space with one heir was folded, but merges spread each space to the neighbors.
-static void test_shared_spaces_do_not_multiply_receipts(void **state) {
-    (void)state;
+TEST(test_shared_spaces_do_not_multiply_receipts) {
     enum { COUNT = 40, ROUNDS = 20 };
     assert_int_equal(split('d'), STATUS_OK);
     assert_int_equal(split('h'), STATUS_OK);
@@ -135,8 +129,7 @@ static void test_shared_spaces_do_not_multiply_receipts(void **state) {
     }
 }
 
-static void test_a_chain_of_splits_copies_no_receipt(void **state) {
-    (void)state;
+TEST(test_a_chain_of_splits_copies_no_receipt) {
     const char *keys[] = {"a", "b", "c", "d", "e", "f", "g", "h"};
     const uint64_t folded = mark_count("apply.inherited_space_folded");
     for (uint64_t txn = 0; txn < 7; txn++) {
@@ -148,8 +141,7 @@ static void test_a_chain_of_splits_copies_no_receipt(void **state) {
 }
 
 // Regression: a union listed its ancestor's space once for each piece.
-static void test_merging_back_copies_no_receipt(void **state) {
-    (void)state;
+TEST(test_merging_back_copies_no_receipt) {
     const char *keys[] = {"a", "b", "c", "d", "e", "f", "g", "h"};
     const uint64_t folded = mark_count("apply.inherited_space_folded");
     for (uint64_t txn = 0; txn < 8; txn++) {
@@ -170,8 +162,7 @@ static void test_merging_back_copies_no_receipt(void **state) {
 }
 
 // Regression: the other heir's horizon governed the space, though a crash brought this one back.
-static void test_a_space_dropped_during_a_flush_survives_a_crash(void **state) {
-    (void)state;
+TEST(test_a_space_dropped_during_a_flush_survives_a_crash) {
     assert_int_equal(commit(1, OPS(PUT("a", "1"))).status, STATUS_OK);
     pass_hours('a', 10);
     assert_int_equal(commit(2, OPS(PUT("k", "1"))).status, STATUS_OK);
@@ -191,13 +182,12 @@ static void test_a_space_dropped_during_a_flush_survives_a_crash(void **state) {
     assert_int_equal(apply_outcome(eager.apply, shard_of('a'), fixture_id(1), &outcome), STATUS_OK);
 }
 
-static void test_a_legacy_space_dropped_during_a_flush_survives_a_crash(void **state) {
+TEST(test_a_legacy_space_dropped_during_a_flush_survives_a_crash) {
     fixture_version = CLUSTER_VERSION_RECEIPTS - 1;
     test_a_space_dropped_during_a_flush_survives_a_crash(state);
 }
 
-static void test_every_key_of_a_request_keeps_its_outcome(void **state) {
-    (void)state;
+TEST(test_every_key_of_a_request_keeps_its_outcome) {
     assert_int_equal(commit(1, OPS(ABSENT("k"), PUT("b", "1"))).status, STATUS_OK);
     assert_int_equal(commit(2, OPS(EXISTS("k"), PUT("b", "2"))).status, STATUS_CONDITION_FAILED);
     assert_int_equal(commit(1, OPS(PUT("a", "other"))).status, STATUS_INVALID_ARGUMENT);
@@ -229,8 +219,7 @@ static void widen(char at) {
            (struct command_retain){COMMAND_RETAIN_WIDEN, .at = apply_gc(lazy.apply, shard_of(at))});
 }
 
-static void test_a_purge_removes_the_keys_and_keeps_the_outcomes(void **state) {
-    (void)state;
+TEST(test_a_purge_removes_the_keys_and_keeps_the_outcomes) {
     (void)commit(1, OPS(PUT("alice", "1")));
     (void)commit(2, OPS(PUT("kim", "1")));
     assert_int_equal(split('f'), STATUS_OK);
@@ -260,8 +249,7 @@ static void test_a_purge_removes_the_keys_and_keeps_the_outcomes(void **state) {
 }
 
 // Regression: only the shards that had split or merged were rewritten, so a purge never ended.
-static void test_a_purge_rewrites_a_shard_that_never_split(void **state) {
-    (void)state;
+TEST(test_a_purge_rewrites_a_shard_that_never_split) {
     (void)commit(1, OPS(PUT("alice", "1")));
     widen('a');
     assert_false(apply_purge_receipts(eager.apply, shard_of('a')));
@@ -271,16 +259,14 @@ static void test_a_purge_rewrites_a_shard_that_never_split(void **state) {
 }
 
 // A commit up to the time of the purge may still be prepared, and would keep its keys.
-static void test_a_purge_waits_for_the_gc_threshold(void **state) {
-    (void)state;
+TEST(test_a_purge_waits_for_the_gc_threshold) {
     (void)commit(1, OPS(PUT("alice", "1")));
     retain('a', (struct command_retain){COMMAND_RETAIN_WIDEN, .at = lazy.clock});
     assert_int_equal(apply_purge_shard(eager.apply, shard_of('a')).held->receipts.purged.v, 0);
 }
 
 // Regression: the name of a purged key stayed in its receipts.
-static void test_a_receipt_of_version_13_keeps_two_bytes_beyond_a_boundary(void **state) {
-    (void)state;
+TEST(test_a_receipt_of_version_13_keeps_two_bytes_beyond_a_boundary) {
     fixture_version = CLUSTER_VERSION_RECEIPT_KEYS - 1;
     (void)commit(1, OPS(PUT("mallory", "1")));
     assert_true(is_stored("mal"));
@@ -292,16 +278,14 @@ static void test_a_receipt_of_version_13_keeps_two_bytes_beyond_a_boundary(void 
 }
 
 // The request may still be in flight, and its keys are unknown.
-static void test_a_settled_id_stays_settled_in_both_halves(void **state) {
-    (void)state;
+TEST(test_a_settled_id_stays_settled_in_both_halves) {
     assert_int_equal(resolve('a', 1, 1, COMMAND_DECIDE_SETTLE), COMMAND_TXN_ABORTED);
     assert_int_equal(split('f'), STATUS_OK);
     send_snapshot('k');
     assert_int_equal(commit(1, OPS(PUT("k", "late"))).status, STATUS_CANCELLED);
 }
 
-static void test_a_commit_is_kept_until_the_watermark_passes(void **state) {
-    (void)state;
+TEST(test_a_commit_is_kept_until_the_watermark_passes) {
     commit_part(1, 1, "an");
     assert_false(watermark_is_due('a'));
     assert_int_equal(split('f'), STATUS_OK);
@@ -328,8 +312,7 @@ static void test_a_commit_is_kept_until_the_watermark_passes(void **state) {
     assert_false(watermark_is_due('a'));
 }
 
-static void test_compactions_drop_expired_receipts(void **state) {
-    (void)state;
+TEST(test_compactions_drop_expired_receipts) {
     (void)commit(1, OPS(PUT("a", "1")));
     commit_part(2, 1, "bn");
     pass_hours('a', 23);
@@ -342,8 +325,7 @@ static void test_compactions_drop_expired_receipts(void **state) {
     assert_int_equal(stored(RECEIPTS), 1);
 }
 
-static void test_two_commits_with_one_id_survive_a_merge(void **state) {
-    (void)state;
+TEST(test_two_commits_with_one_id_survive_a_merge) {
     commit_part(1, 1, "az");
     commit_part(1, 2, "nz");
     merge('m');
@@ -352,8 +334,7 @@ static void test_two_commits_with_one_id_survive_a_merge(void **state) {
     assert_int_equal(resolve('n', 1, 2, COMMAND_DECIDE_PROBE), COMMAND_TXN_COMMITTED);
 }
 
-static void test_an_abort_outlives_a_merge_with_a_later_attempt(void **state) {
-    (void)state;
+TEST(test_an_abort_outlives_a_merge_with_a_later_attempt) {
     prepare(1, 1, "az");
     (void)resolve('a', 1, 1, COMMAND_DECIDE_ABORT);
     commit_part(1, 2, "nz");
@@ -364,7 +345,7 @@ static void test_an_abort_outlives_a_merge_with_a_later_attempt(void **state) {
 }
 
 // Regression: a replica that still stored the other half's receipt knew it again after the merge.
-static void test_a_merge_with_a_recovered_shard_revives_nothing(void **state) {
+TEST(test_a_merge_with_a_recovered_shard_revives_nothing) {
     struct buf stale;
     bool last = false;
     buf_init(&stale, 1 << 20);
@@ -392,8 +373,7 @@ static void test_a_merge_with_a_recovered_shard_revives_nothing(void **state) {
 }
 
 // Regression: it counted as a write, so every shard of the keyspace was swept four times a day.
-static void test_a_watermark_leaves_an_idle_shard_idle(void **state) {
-    (void)state;
+TEST(test_a_watermark_leaves_an_idle_shard_idle) {
     struct hlc_ts want;
     (void)commit(1, OPS(PUT("a", "1")));
     pass_hours('a', 30);
@@ -403,8 +383,7 @@ static void test_a_watermark_leaves_an_idle_shard_idle(void **state) {
     assert_false(apply_frontier_due(eager.apply, shard_of('a'), later_us, 4 * HOUR_US, &want));
 }
 
-static void test_heirs_share_the_size_of_receipts(void **state) {
-    (void)state;
+TEST(test_heirs_share_the_size_of_receipts) {
     for (uint64_t txn = 0; txn < 100; txn++) {
         (void)commit(txn, OPS(PUT(txn % 2 == 0 ? "a" : "k", "1")));
     }
@@ -417,8 +396,7 @@ static void test_heirs_share_the_size_of_receipts(void **state) {
     assert_int_equal(apply_receipts_size(eager.apply, shard_of('k')), whole);
 }
 
-static void test_an_upgrade_keeps_outcomes_and_prepares(void **state) {
-    (void)state;
+TEST(test_an_upgrade_keeps_outcomes_and_prepares) {
     fixture_version = 0;
     (void)commit(1, OPS(PUT("a", "1")));
     assert_int_equal(split('f'), STATUS_OK);
@@ -495,7 +473,7 @@ static void random_step(struct prng *prng, uint64_t attempt) {
     }
 }
 
-static void test_replicas_agree_in_random_histories(void **state) {
+TEST_WITH(test_replicas_agree_in_random_histories, NULL, NULL) {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         struct prng prng;
         prng_init(&prng, seed);
@@ -520,8 +498,7 @@ static void test_replicas_agree_in_random_histories(void **state) {
 }
 
 // Regression: a second lookup missed the cache, and the preview then wrote an abort record.
-static void test_a_preview_writes_nothing_when_lookups_miss(void **state) {
-    (void)state;
+TEST(test_a_preview_writes_nothing_when_lookups_miss) {
     commit_part(2, 1, "an");
     assert_int_equal(split('g'), STATUS_OK);  // so that a lookup reads two sets of receipts
     commit_part(1, 1, "an");
@@ -548,36 +525,4 @@ static void test_a_preview_writes_nothing_when_lookups_miss(void **state) {
     sim_engine_set_misses(eager.engine, 0);
     fake_jobs_finish(&jobs);
     apply_set_jobs(eager.apply, NULL);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_receipts, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_cross_shard_commit_leaves_one_record),
-        TEST(test_snapshots_of_descendants_have_each_receipt_once),
-        TEST(test_moves_and_merges_do_not_multiply_receipts),
-        TEST(test_shared_spaces_do_not_multiply_receipts),
-        TEST(test_a_chain_of_splits_copies_no_receipt),
-        TEST(test_merging_back_copies_no_receipt),
-        TEST(test_a_space_dropped_during_a_flush_survives_a_crash),
-        TEST(test_a_legacy_space_dropped_during_a_flush_survives_a_crash),
-        TEST(test_every_key_of_a_request_keeps_its_outcome),
-        TEST(test_a_purge_removes_the_keys_and_keeps_the_outcomes),
-        TEST(test_a_purge_rewrites_a_shard_that_never_split),
-        TEST(test_a_purge_waits_for_the_gc_threshold),
-        TEST(test_a_receipt_of_version_13_keeps_two_bytes_beyond_a_boundary),
-        TEST(test_a_settled_id_stays_settled_in_both_halves),
-        TEST(test_a_commit_is_kept_until_the_watermark_passes),
-        TEST(test_compactions_drop_expired_receipts),
-        TEST(test_two_commits_with_one_id_survive_a_merge),
-        TEST(test_an_abort_outlives_a_merge_with_a_later_attempt),
-        TEST(test_a_merge_with_a_recovered_shard_revives_nothing),
-        TEST(test_a_watermark_leaves_an_idle_shard_idle),
-        TEST(test_heirs_share_the_size_of_receipts),
-        TEST(test_an_upgrade_keeps_outcomes_and_prepares),
-        TEST(test_a_preview_writes_nothing_when_lookups_miss),
-        cmocka_unit_test(test_replicas_agree_in_random_histories),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Validating reads from memory spares the lookup, and never accepts a stale read.
+#include "tests/lib/test.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/apply/apply_sweep.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
 
@@ -61,6 +58,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // Commits a transaction that has read "a" on the first shard, or "m" on the second.
 static enum status validate(struct fixture *f, uint64_t shard, struct hlc_ts snapshot) {
     const struct command_span read = {.start = shard == 1 ? KEY("a") : KEY("m")};
@@ -80,8 +79,7 @@ static struct hlc_ts start_recording(struct fixture *f, uint64_t shard) {
     return f->clock;
 }
 
-static void test_recent_decides_like_a_lookup_after_each_kind_of_write(void **state) {
-    (void)state;
+TEST(test_recent_decides_like_a_lookup_after_each_kind_of_write) {
     const struct op writes[] = {PUT("a", "1"), DELETE("a"), COUNT_UP("a"), DELETE_RANGE("a", "b")};
     for (size_t i = 0; i < sizeof(writes) / sizeof(writes[0]); i++) {
         const struct hlc_ts before = start_recording(&replica, 1);
@@ -94,15 +92,13 @@ static void test_recent_decides_like_a_lookup_after_each_kind_of_write(void **st
     }
 }
 
-static void test_recent_covers_writes_before_the_first_read(void **state) {
-    (void)state;
+TEST(test_recent_covers_writes_before_the_first_read) {
     const struct hlc_ts before = replica.clock;
     (void)fixture_run(&replica, 1, OPS(PUT("a", "1")));
     assert_int_equal(validate(&replica, 1, before), STATUS_ABORTED_RETRY);
 }
 
-static void test_recent_covers_expiry(void **state) {
-    (void)state;
+TEST(test_recent_covers_expiry) {
     (void)fixture_run(&replica, 1, OPS(PUT_UNTIL("a", "1", replica.clock.v + 10)));
     const struct hlc_ts before = start_recording(&replica, 1);
     replica.clock.v += 10;
@@ -110,8 +106,7 @@ static void test_recent_covers_expiry(void **state) {
 }
 
 // The second shard writes enough keys, all at older timestamps, to share a slot with "a".
-static void test_recent_survives_a_lagging_shard(void **state) {
-    (void)state;
+TEST(test_recent_survives_a_lagging_shard) {
     enum { KEYS = 100000 };
     const struct hlc_ts lagging = start_recording(&replica, 2);
     replica.clock.v += KEYS;
@@ -163,8 +158,7 @@ static void sweep_up_to(struct hlc_ts gc) {
     assert_int_equal(apply_expiry_bound(replica.apply, SHARD).v, 0);
 }
 
-static void test_recent_covers_a_snapshot(void **state) {
-    (void)state;
+TEST(test_recent_covers_a_snapshot) {
     struct fixture leader;
     open_replica(&leader);
     (void)start_recording(&leader, 1);
@@ -174,17 +168,4 @@ static void test_recent_covers_a_snapshot(void **state) {
     close_replica(&leader);
     sweep_up_to(before);
     assert_int_equal(validate(&replica, 1, before), STATUS_ABORTED_RETRY);
-}
-
-#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_recent_decides_like_a_lookup_after_each_kind_of_write),
-        TEST(test_recent_survives_a_lagging_shard),
-        TEST(test_recent_covers_writes_before_the_first_read),
-        TEST(test_recent_covers_expiry),
-        TEST(test_recent_covers_a_snapshot),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

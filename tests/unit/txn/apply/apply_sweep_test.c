@@ -2,13 +2,8 @@
 // When sweeps compact an outbox. apply_retain_test.c covers versions and outcomes.
 #include "txn/apply/apply_sweep.h"
 
+#include "tests/lib/test.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 #define ONE ((struct shard_id){1})
 
@@ -51,8 +46,7 @@ static void enlarge_first_message(struct engine *engine) {
     engine_cursor_destroy(cursor);
 }
 
-static void test_a_full_disk_compacts_a_drained_outbox_once_per_change(void **state) {
-    (void)state;
+TEST(test_a_full_disk_compacts_a_drained_outbox_once_per_change) {
     struct engine *engine = sim_engine_create(&(struct sim_engine_options){0});
     struct fixture f;
     fixture_open(&f, engine);
@@ -87,11 +81,4 @@ static void test_a_full_disk_compacts_a_drained_outbox_once_per_change(void **st
     engine->ops = original;
     fixture_close(&f);
     engine_close(engine);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_full_disk_compacts_a_drained_outbox_once_per_change),
-    };
-    return cmocka_run_group_tests_name("apply_sweep", tests, NULL, NULL);
 }

@@ -1,15 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Stamps become the writers of versions. Each commit's user is one letter, which is also its id.
 #include "dataplane/shard/shard_home.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_merge.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
 
@@ -36,6 +33,8 @@ static int teardown(void **state) {
     buf_deinit(&entry);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 // A digit stands for a commit without a stamp.
 static struct slice stamped(uint8_t user, struct slice bare) {
@@ -78,8 +77,7 @@ static const char *users(struct slice key, struct hlc_ts ts) {
     return text;
 }
 
-static void test_writers_of_each_mutation(void **state) {
-    (void)state;
+TEST(test_writers_of_each_mutation) {
     const struct hlc_ts a =
         run('a', 'a', OPS(PUT("k", "v"), PUT_UNTIL("t", "v", 5000), COUNT_UP("n")));
     const struct hlc_ts plain = run('0', '0', OPS(COUNT_UP("n")));
@@ -96,8 +94,7 @@ static void test_writers_of_each_mutation(void **state) {
     assert_string_equal(users(KEY("t"), (struct hlc_ts){5000}), "");
 }
 
-static void test_writers_survive_a_retry(void **state) {
-    (void)state;
+TEST(test_writers_survive_a_retry) {
     const struct hlc_ts first = run('a', 'a', OPS(PUT("k", "v")));
     assert_int_equal(run('b', 'a', OPS(PUT("k", "v"))).v, first.v);
     assert_int_equal(run('0', 'a', OPS(PUT("k", "v"))).v, first.v);
@@ -152,14 +149,12 @@ static void check_merges(struct slice key) {
     assert_string_equal(resolve(key, "2e", late), "abce?");
 }
 
-static void test_writers_of_merges(void **state) {
-    (void)state;
+TEST(test_writers_of_merges) {
     check_merges(KEY("n"));
     assert_string_equal(fixture_get(&f, "n"), "8");
 }
 
-static void test_writers_of_merges_in_a_home(void **state) {
-    (void)state;
+TEST(test_writers_of_merges_in_a_home) {
     uint8_t key[] = "\0\0\0\0n";
     while (!shard_key_is_in_home(slice_make(key, sizeof(key)))) {
         key[0]++;
@@ -167,8 +162,7 @@ static void test_writers_of_merges_in_a_home(void **state) {
     check_merges(slice_make(key, sizeof(key)));
 }
 
-static void test_writers_are_bounded(void **state) {
-    (void)state;
+TEST(test_writers_are_bounded) {
     const char *many = "abcdefghijklmnopqrstuvwxyzABCDEF";
     prepare(KEY("n"), many);
     assert_string_equal(resolve(KEY("n"), many, f.clock), "abcdefghijklmnopqrstuvwxyzA?");
@@ -177,8 +171,7 @@ static void test_writers_are_bounded(void **state) {
 
 // --- Encoding ---
 
-static void test_stamp_is_exempt_from_the_size_limit(void **state) {
-    (void)state;
+TEST(test_stamp_is_exempt_from_the_size_limit) {
     struct command_commit_reader reader;
     struct codec_writer w = codec_rewrite(&entry);
     codec_put_raw(&w, fixture_commit(&f, fixture_id(1), OPS(PUT("k", "v"))));
@@ -191,8 +184,7 @@ static void test_stamp_is_exempt_from_the_size_limit(void **state) {
     assert_int_equal(command_commit_open(&reader, stamped('a', bare)), STATUS_CORRUPT);
 }
 
-static void test_damaged_stamp_is_rejected(void **state) {
-    (void)state;
+TEST(test_damaged_stamp_is_rejected) {
     const struct slice whole = stamped('a', fixture_commit(&f, fixture_id(1), OPS(PUT("k", "v"))));
     for (size_t size = 0; size < whole.size; size++) {
         assert_int_equal(command_commit_verify(slice_make(whole.data, size)), STATUS_CORRUPT);
@@ -200,17 +192,4 @@ static void test_damaged_stamp_is_rejected(void **state) {
     commit.data[3]++;  // the size of the note
     assert_int_equal(command_stamp_of(whole).size, 0);
     assert_int_equal(fixture_apply(&f, 1, whole).status, STATUS_INVALID_ARGUMENT);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_writers_of_each_mutation, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_writers_survive_a_retry, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_writers_of_merges, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_writers_of_merges_in_a_home, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_writers_are_bounded, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_stamp_is_exempt_from_the_size_limit, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_damaged_stamp_is_rejected, setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

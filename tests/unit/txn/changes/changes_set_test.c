@@ -3,13 +3,10 @@
 #include "txn/changes/changes_set.h"
 
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { POSITIONS = 4000 };
 static bool present[POSITIONS];
@@ -33,8 +30,7 @@ static void expect_after(const struct changes_set *set, uint64_t after, uint64_t
     assert_null(changes_iterator_get(&it));
 }
 
-static void test_random_updates_match_the_model(void **state) {
-    (void)state;
+TEST(test_random_updates_match_the_model) {
     size_t total = 0;
     struct changes_set left = {.total = &total};
     struct changes_set right = {.total = &total};
@@ -62,9 +58,4 @@ static void test_random_updates_match_the_model(void **state) {
     changes_set_clear(&left);
     changes_set_clear(&right);
     assert_int_equal(total, 0);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_random_updates_match_the_model)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Expiries in commits, rows and answers: their bytes, their limits, and what names a request.
+#include "tests/lib/test.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_txn.h"
 #include "txn/command/command_versions.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define KEY(text)   SLICE_LITERAL("\0\0\0\1" text)
 #define NEVER       ((struct command_expiry){.kind = COMMAND_EXPIRES_NEVER})
@@ -33,6 +29,8 @@ static int teardown(void **state) {
     buf_deinit(&outer);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static struct codec_writer writer(struct buf *buf) {
     struct codec_writer w;
@@ -58,8 +56,7 @@ static struct slice encode(struct command_expiry expiry, uint32_t count) {
     return buf_slice(&bytes);
 }
 
-static void test_an_expiry_comes_back_and_a_plain_put_keeps_its_bytes(void **state) {
-    (void)state;
+TEST(test_an_expiry_comes_back_and_a_plain_put_keeps_its_bytes) {
     const struct command_expiry all[] = {NEVER, AFTER(1), AT(UINT64_MAX - 1),
                                          DEFAULT(COMMAND_TTL_MS_MAX)};
     for (uint32_t i = 0; i < 2 * (sizeof(all) / sizeof(all[0])); i++) {
@@ -88,8 +85,7 @@ static void assert_refused(struct command_mutation mutation, const char *text) {
     assert_int_equal(command_commit_verify(buf_slice(&bytes)), STATUS_CORRUPT);
 }
 
-static void test_admission_and_decoding_refuse_the_same(void **state) {
-    (void)state;
+TEST(test_admission_and_decoding_refuse_the_same) {
     struct command_mutation put = {COMMAND_PUT, KEY("a"), .expiry = AFTER(0)};
     assert_refused(put, "mutation 0: ttl_ms is 0");
     put.expiry = DEFAULT(COMMAND_TTL_MS_MAX + 1);
@@ -107,8 +103,7 @@ static void test_admission_and_decoding_refuse_the_same(void **state) {
 }
 
 // Regression: a version 1 commit retried under a new default TTL was refused as different.
-static void test_only_a_default_is_left_out_of_what_names_a_request(void **state) {
-    (void)state;
+TEST(test_only_a_default_is_left_out_of_what_names_a_request) {
     for (uint32_t count = 1; count <= 2; count++) {
         const uint64_t plain = command_commit_name(encode(NEVER, count));
         const uint64_t after = command_commit_name(encode(AFTER(5), count));
@@ -138,8 +133,7 @@ static const char *gate_of_prepare(struct command_expiry expiry) {
     return command_too_new(COMMAND_PREPARE, buf_slice(&outer), CLUSTER_VERSION_9);
 }
 
-static void test_an_expiry_needs_version_10(void **state) {
-    (void)state;
+TEST(test_an_expiry_needs_version_10) {
     assert_null(command_too_new(COMMAND_COMMIT, encode(NEVER, 2), CLUSTER_VERSION_9));
     assert_non_null(command_too_new(COMMAND_COMMIT, encode(DEFAULT(5), 2), CLUSTER_VERSION_9));
     assert_null(command_too_new(COMMAND_COMMIT, SLICE_LITERAL("no commit"), CLUSTER_VERSION_9));
@@ -177,8 +171,7 @@ static void assert_rows(uint64_t expires, enum status expected) {
     assert_int_equal(version.expires.v, expires);
 }
 
-static void test_rows_say_when_they_expire(void **state) {
-    (void)state;
+TEST(test_rows_say_when_they_expire) {
     assert_rows(0, STATUS_OK);
     assert_rows(8, STATUS_OK);
     assert_rows(7, STATUS_CORRUPT);
@@ -195,23 +188,9 @@ static enum status answer_again(enum command_txn_state txn_state, uint64_t until
     return st;
 }
 
-static void test_only_a_prepared_answer_has_an_until(void **state) {
-    (void)state;
+TEST(test_only_a_prepared_answer_has_an_until) {
     assert_int_equal(answer_again(COMMAND_TXN_PREPARED, 0), STATUS_OK);
     assert_int_equal(answer_again(COMMAND_TXN_PREPARED, 8), STATUS_OK);
     assert_int_equal(answer_again(COMMAND_TXN_PREPARED, 7), STATUS_CORRUPT);
     assert_int_equal(answer_again(COMMAND_TXN_COMMITTED, 8), STATUS_CORRUPT);
-}
-
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_an_expiry_comes_back_and_a_plain_put_keeps_its_bytes),
-        TEST(test_admission_and_decoding_refuse_the_same),
-        TEST(test_only_a_default_is_left_out_of_what_names_a_request),
-        TEST(test_an_expiry_needs_version_10),
-        TEST(test_rows_say_when_they_expire),
-        TEST(test_only_a_prepared_answer_has_an_until),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,15 +2,12 @@
 // A registration travels with a commit without being part of its request.
 #include "txn/command/command_id.h"
 
+#include "tests/lib/test.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_txn.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 static const struct txn_id txn = {{1, 2, 3}};
 
@@ -29,8 +26,7 @@ static struct buf encode(struct command_registration registration) {
 }
 
 // Otherwise a retry across an upgrade, or by another user, would look like another request.
-static void test_a_registration_changes_no_hash(void **state) {
-    (void)state;
+TEST(test_a_registration_changes_no_hash) {
     uint8_t key[COMMAND_ID_KEY_SIZE];
     struct buf plain = encode((struct command_registration){0});
     struct buf registered = encode((struct command_registration){7, command_id_key(1, txn, key)});
@@ -45,8 +41,7 @@ static void test_a_registration_changes_no_hash(void **state) {
     buf_deinit(&registered);
 }
 
-static void test_a_commit_takes_a_private_id(void **state) {
-    (void)state;
+TEST(test_a_commit_takes_a_private_id) {
     struct buf encoded = encode((struct command_registration){.user = 7});
     const struct txn_id own = command_id_private(txn, 7);
     assert_false(txn_id_equal(own, command_id_private(txn, 9)));
@@ -56,8 +51,7 @@ static void test_a_commit_takes_a_private_id(void **state) {
     buf_deinit(&encoded);
 }
 
-static void test_outcomes_and_resolutions_keep_their_user(void **state) {
-    (void)state;
+TEST(test_outcomes_and_resolutions_keep_their_user) {
     struct buf encoded;
     struct codec_reader r;
     struct command_outcome outcome = {STATUS_CANCELLED, .user = 7};
@@ -82,8 +76,7 @@ static void test_outcomes_and_resolutions_keep_their_user(void **state) {
 #define RANGE(start, end) \
     { SLICE_LITERAL("\0\0\0\1" start), SLICE_LITERAL("\0\0\0\1" end) }
 
-static void test_a_range_is_reserved_by_the_prefix_of_all_its_keys(void **state) {
-    (void)state;
+TEST(test_a_range_is_reserved_by_the_prefix_of_all_its_keys) {
     const struct {
         struct command_span range;
         const char *prefix;
@@ -102,14 +95,4 @@ static void test_a_range_is_reserved_by_the_prefix_of_all_its_keys(void **state)
         assert_true(txn_id_equal(found, command_id_reservation(txn, prefix, true)));
         assert_false(txn_id_equal(found, command_id_reservation(txn, prefix, false)));
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_registration_changes_no_hash),
-        cmocka_unit_test(test_a_commit_takes_a_private_id),
-        cmocka_unit_test(test_a_range_is_reserved_by_the_prefix_of_all_its_keys),
-        cmocka_unit_test(test_outcomes_and_resolutions_keep_their_user),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,18 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // A retry that reaches a restored keyspace is compared with the hash of its first attempt.
 #include "dataplane/shard/shard_home.h"
+#include "tests/lib/test.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_effect.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_records.h"
 #include "txn/command/command_topic.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { BUF_MAX = 4096, KEYS = 4, KEY_SIZE = SHARD_KEYSPACE_PREFIX_SIZE + 1 };
 
@@ -75,8 +72,7 @@ static bool matches(struct request first, struct command_origin origin, struct r
 }
 
 // Regression: the hash covered the keyspace's id, so a retry was refused as a different commit.
-static void test_a_retry_matches_after_two_restores(void **state) {
-    (void)state;
+TEST(test_a_retry_matches_after_two_restores) {
     const struct command_origin none = {0};
     const uint32_t reused = 2 + COMMAND_TOPICS_MAX;
     const struct command_origin once =
@@ -90,8 +86,7 @@ static void test_a_retry_matches_after_two_restores(void **state) {
     }
 }
 
-static void test_a_sale_matches_in_homes_and_ordinary_keyspaces(void **state) {
-    (void)state;
+TEST(test_a_sale_matches_in_homes_and_ordinary_keyspaces) {
     const uint32_t keyspaces[] = {3, shard_home_keyspace(4, 1), shard_home_keyspace(9, 15)};
     for (size_t from = 0; from < 3; from++) {
         for (size_t to = 0; to < 3; to++) {
@@ -102,8 +97,7 @@ static void test_a_sale_matches_in_homes_and_ordinary_keyspaces(void **state) {
     }
 }
 
-static void test_a_different_commit_does_not_match(void **state) {
-    (void)state;
+TEST(test_a_different_commit_does_not_match) {
     const struct request first = {7, 1, -1, false};
     const struct command_origin origin = {.keyspace = 7};
     assert_false(matches(first, origin, (struct request){9, 1, -2, false}));
@@ -111,8 +105,7 @@ static void test_a_different_commit_does_not_match(void **state) {
     assert_false(matches(first, origin, (struct request){9, 1, -1, true}));
 }
 
-static void test_outcomes_and_records_keep_their_origin(void **state) {
-    (void)state;
+TEST(test_outcomes_and_records_keep_their_origin) {
     const struct command_origin origin = {7, {[1] = 5, [COMMAND_TOPICS_MAX - 1] = 1}};
     for (uint32_t count = 0; count < 2; count++) {
         const struct command_counters counters = {count, {{1, -3, {0}}}};
@@ -139,14 +132,4 @@ static void test_outcomes_and_records_keep_their_origin(void **state) {
         assert_memory_equal(&fact.origin, &origin, sizeof(origin));
         assert_int_equal(fact.counters.count, count);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_retry_matches_after_two_restores),
-        cmocka_unit_test(test_a_sale_matches_in_homes_and_ordinary_keyspaces),
-        cmocka_unit_test(test_a_different_commit_does_not_match),
-        cmocka_unit_test(test_outcomes_and_records_keep_their_origin),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,13 +3,9 @@
 #include "txn/command/command_spans.h"
 
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { PIECES_MAX = 60, LETTERS = 26, CLASSES = 4 };
 
@@ -31,8 +27,7 @@ static void count_covers(const struct command_piece *pieces, uint32_t count,
     }
 }
 
-static void test_each_key_is_covered_exactly_once(void **state) {
-    (void)state;
+TEST(test_each_key_is_covered_exactly_once) {
     struct prng prng;
     prng_init(&prng, 1);
     for (uint32_t round = 0; round < 2000; round++) {
@@ -59,9 +54,4 @@ static void test_each_key_is_covered_exactly_once(void **state) {
             assert_true(slice_equal(before[i].span.end, after[i].span.end));
         }
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_each_key_is_covered_exactly_once)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

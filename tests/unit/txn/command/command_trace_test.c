@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Traces: which texts are one, and that a commit is the same request with any of them.
 #include "dataplane/base/checksum.h"
+#include "tests/lib/test.h"
 #include "txn/command/command_context.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define ID     "0af7651916cd43dd8448eb211c80319c"
 #define PARENT "b7ad6b7169203331"
@@ -18,7 +15,7 @@ static struct command_trace parse(const char *text) {
     return command_trace_parse(slice_from_string(text));
 }
 
-static void test_command_trace_other_forms_are_none(void **state) {
+TEST(test_command_trace_other_forms_are_none) {
     static const char *const texts[] = {
         "",
         "00",
@@ -36,16 +33,14 @@ static void test_command_trace_other_forms_are_none(void **state) {
         "00-00000000000000000000000000000000-" PARENT "-01",
         "00-" ID "-0000000000000000-01",
     };
-    (void)state;
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         if (parse(texts[i]).present) { fail_msg("taken: %s", texts[i]); }
     }
 }
 
 // Goal: the header comes out as it came in, and a later version as the one that is known here.
-static void test_command_trace_becomes_a_header(void **state) {
+TEST(test_command_trace_becomes_a_header) {
     static const char *const texts[] = {TRACE, "01-" ID "-" PARENT "-01-more"};
-    (void)state;
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         const struct command_trace trace = parse(texts[i]);
         struct command_emit emit = {.topic = 1};
@@ -56,12 +51,11 @@ static void test_command_trace_becomes_a_header(void **state) {
     }
 }
 
-static void test_command_trace_yields_to_the_headers_of_an_effect(void **state) {
+TEST(test_command_trace_yields_to_the_headers_of_an_effect) {
     static const uint8_t filler[COMMAND_HEADERS_SIZE_MAX];
     const size_t room = COMMAND_HEADERS_SIZE_MAX - strlen("a" COMMAND_TRACE_HEADER TRACE);
     const struct command_trace trace = parse(TRACE);
     char text[COMMAND_TRACE_TEXT_SIZE];
-    (void)state;
     struct command_emit emit = {.header_count = 1, .headers = {{SLICE_LITERAL("TraceParent")}}};
     assert_false(command_emit_set_trace(&emit, &trace, text));
     emit.headers[0] = (struct command_header){SLICE_LITERAL("a"), slice_make(filler, room + 1)};
@@ -83,12 +77,11 @@ static void encode(struct buf *out, const char *trace, const struct command_muta
     assert_int_equal(command_commit_verify(buf_slice(out)), STATUS_OK);
 }
 
-static void test_command_trace_is_in_neither_hash(void **state) {
+TEST(test_command_trace_is_in_neither_hash) {
     struct command_mutation mutation = {COMMAND_EMIT, SLICE_LITERAL("\0\0\0\1k"),
                                         .value = SLICE_LITERAL("\0\0\1\0\0\0\0\0")};
     struct buf plain;
     struct buf traced;
-    (void)state;
     encode(&plain, "", &mutation);
     encode(&traced, TRACE, &mutation);
     assert_true(command_trace_of(buf_slice(&traced)).present);
@@ -104,14 +97,4 @@ static void test_command_trace_is_in_neither_hash(void **state) {
     encode(&traced, TRACE, &mutation);
     assert_false(command_trace_of(buf_slice(&traced)).present);
     buf_deinit(&traced);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_command_trace_other_forms_are_none),
-        cmocka_unit_test(test_command_trace_becomes_a_header),
-        cmocka_unit_test(test_command_trace_yields_to_the_headers_of_an_effect),
-        cmocka_unit_test(test_command_trace_is_in_neither_hash),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

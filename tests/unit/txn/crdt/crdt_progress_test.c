@@ -1,12 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Spans, vectors and floors of three homes.
+#include "tests/lib/test.h"
 #include "txn/crdt/crdt.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 enum { A, B, C, SENT, COUNT };
 
@@ -28,6 +23,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static const struct crdt_progress *sent(uint32_t home, uint64_t at) {
     assert_int_equal(
         crdt_progress_load(&all[SENT], bytes_slice(all[home].encoded), home, (struct hlc_ts){at}),
@@ -44,8 +41,7 @@ static uint64_t reached(uint32_t home, const char *key, uint32_t source) {
     return crdt_progress_at(&all[home], slice_from_string(key))->of[source].v;
 }
 
-static void test_a_scan_raises_only_its_range(void **state) {
-    (void)state;
+TEST(test_a_scan_raises_only_its_range) {
     scan(B, sent(A, 10), "", "m");
     scan(B, sent(A, 20), "", "f");
     assert_int_equal(reached(B, "e", A), 20);
@@ -58,8 +54,7 @@ static void test_a_scan_raises_only_its_range(void **state) {
     assert_int_equal(reached(B, "z", A), 20);
 }
 
-static void test_a_third_home_must_reach_the_floor(void **state) {
-    (void)state;
+TEST(test_a_third_home_must_reach_the_floor) {
     scan(B, sent(A, 10), "", "");
     crdt_progress_advance(&all[B], sent(A, 30));
     assert_int_equal(crdt_progress_below_floor(&all[A], sent(B, 5)), 0);
@@ -69,8 +64,7 @@ static void test_a_third_home_must_reach_the_floor(void **state) {
     assert_int_equal(crdt_progress_below_floor(&all[C], sent(B, 5)), 0);
 }
 
-static void test_half_a_scan_of_a_lost_home_is_passed_on(void **state) {
-    (void)state;
+TEST(test_half_a_scan_of_a_lost_home_is_passed_on) {
     scan(B, sent(A, 10), "", "m");
     scan(C, sent(B, 5), "", "");
     assert_int_equal(reached(C, "a", A), 10);
@@ -79,22 +73,10 @@ static void test_half_a_scan_of_a_lost_home_is_passed_on(void **state) {
     assert_int_equal(crdt_progress_below_floor(&all[B], sent(C, 7)), 0);
 }
 
-static void test_a_truncated_progress_is_corrupt(void **state) {
-    (void)state;
+TEST(test_a_truncated_progress_is_corrupt) {
     scan(B, sent(A, 10), "", "m");
     struct slice encoded = bytes_slice(all[B].encoded);
     while (--encoded.size > 0) {
         assert_int_equal(crdt_progress_load(&all[C], encoded, C, HLC_MAX), STATUS_CORRUPT);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_a_scan_raises_only_its_range, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_third_home_must_reach_the_floor, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_half_a_scan_of_a_lost_home_is_passed_on, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_truncated_progress_is_corrupt, setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

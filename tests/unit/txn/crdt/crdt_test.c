@@ -3,13 +3,10 @@
 #include "txn/crdt/crdt.h"
 
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { A, B, C };
 
@@ -44,6 +41,8 @@ static int teardown(void **state) {
     buf_deinit(&wire);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static struct crdt load(uint32_t home) {
     struct crdt state;
@@ -162,8 +161,7 @@ static int64_t rights(uint32_t home) {
     return result;
 }
 
-static void test_concurrent_values_stay_until_a_writer_has_seen_them(void **state) {
-    (void)state;
+TEST(test_concurrent_values_stay_until_a_writer_has_seen_them) {
     OK(put(A, "a"));
     assert_int_equal(homes[A].row.meta.size, 0);
     OK(add(C, 7));
@@ -175,8 +173,7 @@ static void test_concurrent_values_stay_until_a_writer_has_seen_them(void **stat
     assert_string_equal(converge(), "merged");
 }
 
-static void test_an_add_wins_over_a_concurrent_remove(void **state) {
-    (void)state;
+TEST(test_an_add_wins_over_a_concurrent_remove) {
     OK(element(A, "x", false));
     OK(element(B, "y", false));
     assert_string_equal(converge(), "\1x\1y");
@@ -187,8 +184,7 @@ static void test_an_add_wins_over_a_concurrent_remove(void **state) {
     assert_string_equal(converge(), "\1x");
 }
 
-static void test_a_delete_removes_only_the_increments_that_it_saw(void **state) {
-    (void)state;
+TEST(test_a_delete_removes_only_the_increments_that_it_saw) {
     OK(add(A, 5));
     OK(add(B, 30));
     assert_string_equal(converge(), "35");
@@ -200,8 +196,7 @@ static void test_a_delete_removes_only_the_increments_that_it_saw(void **state) 
     assert_string_equal(converge(), "1");
 }
 
-static void test_a_deleted_counter_leaves_nothing(void **state) {
-    (void)state;
+TEST(test_a_deleted_counter_leaves_nothing) {
     OK(add(A, 5));
     OK(add(C, 5));
     assert_string_equal(converge(), "10");
@@ -213,8 +208,7 @@ static void test_a_deleted_counter_leaves_nothing(void **state) {
     }
 }
 
-static void test_each_home_sells_its_part_of_a_stock(void **state) {
-    (void)state;
+TEST(test_each_home_sells_its_part_of_a_stock) {
     OK(stock(A, 31));
     assert_string_equal(converge(), "31");
     OK(stock(B, -10));
@@ -233,8 +227,7 @@ static void test_each_home_sells_its_part_of_a_stock(void **state) {
     assert_int_equal(rights(B), 1);
 }
 
-static void test_a_loan_is_given_once_and_within_the_rights(void **state) {
-    (void)state;
+TEST(test_a_loan_is_given_once_and_within_the_rights) {
     OK(stock(A, 30));
     (void)converge();
     OK(lend(A, B, 1));
@@ -244,8 +237,7 @@ static void test_a_loan_is_given_once_and_within_the_rights(void **state) {
     assert_int_equal(rights(B), 25);
 }
 
-static void test_a_stock_behind_a_concurrent_put_can_be_emptied(void **state) {
-    (void)state;
+TEST(test_a_stock_behind_a_concurrent_put_can_be_emptied) {
     OK(stock(A, 2));
     OK(put(B, "b"));
     assert_string_equal(converge(), "b|2");
@@ -254,8 +246,7 @@ static void test_a_stock_behind_a_concurrent_put_can_be_emptied(void **state) {
     assert_string_equal(converge(), "-");
 }
 
-static void test_the_largest_values_of_all_homes_can_be_joined(void **state) {
-    (void)state;
+TEST(test_the_largest_values_of_all_homes_can_be_joined) {
     static char name[COMMAND_MERGE_ELEMENT_SIZE_MAX];
     for (uint32_t home = 0; home < SHARD_HOME_NUMBERS; home++) {
         for (int width = 4000, i = 0; width > 0; i++) {
@@ -271,8 +262,7 @@ static void test_the_largest_values_of_all_homes_can_be_joined(void **state) {
     assert_in_range(homes[B].row.meta.size, 1000000, SHARD_VALUE_SIZE_MAX);
 }
 
-static void test_the_largest_shares_of_all_homes_add_up(void **state) {
-    (void)state;
+TEST(test_the_largest_shares_of_all_homes_add_up) {
     for (uint32_t home = 0; home < SHARD_HOME_NUMBERS; home++) {
         assert_int_equal(add(home, INT64_MIN), STATUS_FAILED_PRECONDITION);
         OK(add(home, CRDT_AMOUNT_MAX));
@@ -323,8 +313,7 @@ static void random_step(struct prng *prng) {
     assert_true(rights(home) >= 0);
 }
 
-static void test_joins_are_commutative_associative_and_idempotent(void **state) {
-    (void)state;
+TEST(test_joins_are_commutative_associative_and_idempotent) {
     struct prng prng;
     prng_init(&prng, 36);
     for (int step = 1; step <= 20000; step++) {
@@ -336,27 +325,4 @@ static void test_joins_are_commutative_associative_and_idempotent(void **state) 
         assert_same_join("AB", "ABAB");
         if (step % 100 == 0) { (void)converge(); }
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_concurrent_values_stay_until_a_writer_has_seen_them,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_an_add_wins_over_a_concurrent_remove, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_delete_removes_only_the_increments_that_it_saw,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_deleted_counter_leaves_nothing, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_each_home_sells_its_part_of_a_stock, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_loan_is_given_once_and_within_the_rights, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_stock_behind_a_concurrent_put_can_be_emptied, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_the_largest_values_of_all_homes_can_be_joined, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_the_largest_shares_of_all_homes_add_up, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_joins_are_commutative_associative_and_idempotent,
-                                        setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // A consumer whose gateway has no memory for deliveries.
 #include "dataplane/base/mark.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 struct consumer {
     bool is_full;
@@ -41,8 +38,7 @@ static void emit(struct world *world) {
     buf_deinit(&value);
 }
 
-static void test_a_subscription_waits_for_memory(void **state) {
-    (void)state;
+TEST(test_a_subscription_waits_for_memory) {
     world_dispatch_limits = DISPATCH_LIMITS;
     struct world *world = world_create_led();
     struct consumer consumer = {.is_full = true};
@@ -58,11 +54,4 @@ static void test_a_subscription_waits_for_memory(void **state) {
     world_run(world, 200);
     assert_int_equal(consumer.count, 1);
     world_destroy(world);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_subscription_waits_for_memory),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

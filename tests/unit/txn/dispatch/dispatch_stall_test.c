@@ -1,13 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Queues that stop: consumers that freeze, and the age of the oldest due message.
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { GATEWAY = 4, HEARTBEAT_MS = 100, MS = 1000000 };
 
@@ -28,6 +24,8 @@ static int teardown(void **state) {
     world_destroy(world);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static struct world_node *leader(void) {
     return world_node(world, world_leader(world, WORLD_LEFT));
@@ -91,9 +89,8 @@ static void beat(struct subscription *subscription, uint32_t ms) {
 }
 
 // Regression: the timeouts of a frozen sole consumer dead-lettered a healthy message.
-static void test_a_frozen_consumer_uses_up_only_one_delivery(void **state) {
+TEST(test_a_frozen_consumer_uses_up_only_one_delivery) {
     struct subscription *subscription = subscribe();
-    (void)state;
     emit(KEY("a"), 0);
     world_run(world, 300);
     emit(KEY("b"), 0);  // the leader still has an earlier request for messages
@@ -104,8 +101,7 @@ static void test_a_frozen_consumer_uses_up_only_one_delivery(void **state) {
     assert_true(deliveries > 1);
 }
 
-static void test_a_message_that_freezes_its_consumers_is_dead_lettered(void **state) {
-    (void)state;
+TEST(test_a_message_that_freezes_its_consumers_is_dead_lettered) {
     emit(KEY("a"), 0);
     for (int i = 0; i < 3; i++) {
         (void)subscribe();
@@ -115,16 +111,14 @@ static void test_a_message_that_freezes_its_consumers_is_dead_lettered(void **st
     assert_int_equal(tally().sums[COMMAND_SUM_DEAD], 1);
 }
 
-static void test_a_hung_job_of_a_live_consumer_is_dead_lettered(void **state) {
-    (void)state;
+TEST(test_a_hung_job_of_a_live_consumer_is_dead_lettered) {
     emit(KEY("a"), 0);
     beat(subscribe(), 5000);
     assert_int_equal(tally().sums[COMMAND_SUM_DEAD], 1);
 }
 
-static void test_a_tally_has_the_oldest_due_message(void **state) {
+TEST(test_a_tally_has_the_oldest_due_message) {
     const uint64_t scheduled_us = wall_us() + 3600000000;
-    (void)state;
     emit(KEY("a"), scheduled_us);
     emit(KEY("a"), 0);  // waits behind the first
     assert_int_equal(tally().due_us, scheduled_us);
@@ -141,16 +135,4 @@ static void test_a_tally_has_the_oldest_due_message(void **state) {
         &(struct command_act){COMMAND_LATER, {KEY("b"), 1, position}, .later_ms = 60000});
     beat(subscription, 100);
     assert_in_range(tally().due_us, wall_us() + 59000000, wall_us() + 61000000);
-}
-
-#define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        CASE(test_a_frozen_consumer_uses_up_only_one_delivery),
-        CASE(test_a_message_that_freezes_its_consumers_is_dead_lettered),
-        CASE(test_a_hung_job_of_a_live_consumer_is_dead_lettered),
-        CASE(test_a_tally_has_the_oldest_due_message),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The gateway resends the resolutions that a leader leaves out of its answer to a batch.
 #include "dataplane/base/mem.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 struct fixture {
     struct world *world;
@@ -31,6 +26,8 @@ static int teardown(void **state) {
     mem_free(f);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 enum { BATCHED = 4, ALL_IDS = (1 << BATCHED) - 1 };
 
@@ -81,7 +78,7 @@ static uint32_t answer_prefix(struct world *world, struct shard_id shard, struct
 }
 
 // A leader answers only the resolutions that fit one entry. No shard may forget the others yet.
-static void test_gateway_resends_unanswered_commits(void **state) {
+TEST(test_gateway_resends_unanswered_commits) {
     struct fixture *f = *state;
     for (uint64_t id = 1; id <= BATCHED; id++) {
         client_put_two(f->world, &f->client, id, 1000);
@@ -105,7 +102,7 @@ static void test_gateway_resends_unanswered_commits(void **state) {
 }
 
 // An unanswered probe decides nothing, however often it is left out.
-static void test_gateway_resends_unanswered_probes(void **state) {
+TEST(test_gateway_resends_unanswered_probes) {
     struct fixture *f = *state;
     struct buf prepare;
     buf_init(&prepare, 1 << 16);
@@ -126,14 +123,4 @@ static void test_gateway_resends_unanswered_probes(void **state) {
     answer_prefix(f->world, WORLD_A, (struct batch){.forgets = done});
     assert_int_equal(gateway_stats(f->world->gateway).recovered, BATCHED);
     assert_int_equal(f->world->call_count, 0);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_gateway_resends_unanswered_commits),
-        TEST(test_gateway_resends_unanswered_probes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

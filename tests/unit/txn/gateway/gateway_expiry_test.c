@@ -1,14 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a gateway does with a transaction that is prepared everywhere, but too late for an expiry.
 #include "dataplane/base/mem.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 struct fixture {
     struct world *world;
@@ -31,6 +27,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // Both are prepared, but A only until the timestamp of B.
 static void prepared_too_late(struct fixture *f) {
     struct command_prepare_view view;
@@ -42,7 +40,7 @@ static void prepared_too_late(struct fixture *f) {
     world_resolved(f->world, WORLD_B, COMMAND_DECIDE_ABORT, COMMAND_TXN_ABORTED, 0);
 }
 
-static void test_gateway_tries_again_after_an_expiry(void **state) {
+TEST(test_gateway_tries_again_after_an_expiry) {
     struct fixture *f = *state;
     client_put_two(f->world, &f->client, 1, 1000);
     prepared_too_late(f);
@@ -53,7 +51,7 @@ static void test_gateway_tries_again_after_an_expiry(void **state) {
     assert_int_equal(client_outcome(&f->client).timestamp.v, 21);
 }
 
-static void test_gateway_names_an_expiry_at_the_deadline(void **state) {
+TEST(test_gateway_names_an_expiry_at_the_deadline) {
     struct fixture *f = *state;
     client_put_two(f->world, &f->client, 1, 20);
     for (uint32_t ms = 0; ms <= 20 && f->client.ended == 0; ms++) {
@@ -64,7 +62,7 @@ static void test_gateway_names_an_expiry_at_the_deadline(void **state) {
     assert_non_null(strstr(f->client.detail, "expired during the commit"));
 }
 
-static void test_gateway_recovers_by_the_until_of_its_own_record(void **state) {
+TEST(test_gateway_recovers_by_the_until_of_its_own_record) {
     struct fixture *f = *state;
     struct command_prepare_view view;
     client_put_two(f->world, &f->client, 1, 1000);
@@ -83,7 +81,7 @@ static void test_gateway_recovers_by_the_until_of_its_own_record(void **state) {
     assert_int_equal(gateway_stats(f->world->gateway).recovered, 1);
 }
 
-static void test_gateway_below_version_10_sends_no_expiry(void **state) {
+TEST(test_gateway_below_version_10_sends_no_expiry) {
     struct fixture *f = *state;
     static const uint32_t before = CLUSTER_VERSION_9;
     const struct command_mutation put = {COMMAND_PUT, KEY("a"),
@@ -94,15 +92,4 @@ static void test_gateway_below_version_10_sends_no_expiry(void **state) {
     assert_int_equal(f->world->started, 0);
     assert_int_equal(f->client.result.status, STATUS_INVALID_ARGUMENT);
     assert_non_null(strstr(f->client.detail, "cluster version 10"));
-}
-
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_gateway_tries_again_after_an_expiry),
-        TEST(test_gateway_names_an_expiry_at_the_deadline),
-        TEST(test_gateway_recovers_by_the_until_of_its_own_record),
-        TEST(test_gateway_below_version_10_sends_no_expiry),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

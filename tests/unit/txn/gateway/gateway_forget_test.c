@@ -1,12 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a gateway does when transaction records are about to expire, or may have expired.
+#include "tests/lib/test.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 #define DAY_US (UINT64_C(24) * 3600 * 1000000)
 enum { COMMIT_TS = 100 };
@@ -27,6 +22,8 @@ static int teardown(void **state) {
     client_deinit(&client);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 // --- Late replies ---
 
@@ -55,15 +52,13 @@ static void probe_is_aborted_after(uint64_t us) {
 
 // Regression: recovery committed the transaction while its gateway was paused, and the home dropped
 // the record a day later. The gateway then took the missing record for an abort.
-static void test_an_abort_after_a_day_is_an_unknown_outcome(void **state) {
-    (void)state;
+TEST(test_an_abort_after_a_day_is_an_unknown_outcome) {
     probe_is_aborted_after(DAY_US);
     assert_int_equal(client.ended, 1);
     assert_int_equal(client.result.status, STATUS_UNKNOWN_OUTCOME);
 }
 
-static void test_a_prepare_after_a_day_has_an_unknown_outcome(void **state) {
-    (void)state;
+TEST(test_a_prepare_after_a_day_has_an_unknown_outcome) {
     struct command_resolution abort;
     client_put_two(world, &client, 1, 1000);
     abort_after(world_prepare(world, WORLD_A, NULL), COMMAND_REASON_HORIZON, DAY_US);
@@ -71,8 +66,7 @@ static void test_a_prepare_after_a_day_has_an_unknown_outcome(void **state) {
     assert_int_equal(client.result.status, STATUS_UNKNOWN_OUTCOME);
 }
 
-static void test_an_abort_after_an_hour_is_retried(void **state) {
-    (void)state;
+TEST(test_an_abort_after_an_hour_is_retried) {
     probe_is_aborted_after(DAY_US / 24);
     world_resolved(world, WORLD_B, COMMAND_DECIDE_ABORT, COMMAND_TXN_ABORTED, 0);
     world_advance(world, 100);
@@ -107,8 +101,7 @@ static void answer_whole_walk(uint64_t closed_at_c) {
     answer_walk(WORLD_C, closed_at_c);
 }
 
-static void test_all_shards_get_the_lowest_closed_timestamp(void **state) {
-    (void)state;
+TEST(test_all_shards_get_the_lowest_closed_timestamp) {
     gateway_raise_watermark(world->gateway, WORLD_B);
     gateway_raise_watermark(world->gateway, WORLD_C);
     answer_whole_walk(COMMIT_TS);
@@ -124,8 +117,7 @@ static void test_all_shards_get_the_lowest_closed_timestamp(void **state) {
     assert_int_equal(world->call_count, 0);
 }
 
-static void test_there_is_no_watermark_while_a_shard_is_unavailable(void **state) {
-    (void)state;
+TEST(test_there_is_no_watermark_while_a_shard_is_unavailable) {
     struct command_resolution item;
     gateway_raise_watermark(world->gateway, WORLD_A);
     answer_walk(WORLD_A, COMMIT_TS);
@@ -135,8 +127,7 @@ static void test_there_is_no_watermark_while_a_shard_is_unavailable(void **state
     assert_int_equal(world->call_count, 0);
 }
 
-static void test_one_walk_serves_all_shards_of_a_keyspace(void **state) {
-    (void)state;
+TEST(test_one_walk_serves_all_shards_of_a_keyspace) {
     report(WORLD_B, 1);
     report(WORLD_B, 1);
     report(WORLD_C, 2);
@@ -150,8 +141,7 @@ static void test_one_walk_serves_all_shards_of_a_keyspace(void **state) {
     assert_int_equal(world->call_count, 0);
 }
 
-static void test_a_forget_has_no_timestamp_before_the_upgrade(void **state) {
-    (void)state;
+TEST(test_a_forget_has_no_timestamp_before_the_upgrade) {
     static uint32_t version = CLUSTER_VERSION_RIVALS_END - 1;
     world->env.cluster_version = &version;
     report(WORLD_B, 1);
@@ -161,23 +151,20 @@ static void test_a_forget_has_no_timestamp_before_the_upgrade(void **state) {
     assert_int_equal(item.commit.v, 0);
 }
 
-static void test_a_record_stays_while_a_shard_may_be_prepared(void **state) {
-    (void)state;
+TEST(test_a_record_stays_while_a_shard_may_be_prepared) {
     report(WORLD_B, 1);
     answer_whole_walk(COMMIT_TS - 1);
     assert_int_equal(world->call_count, 0);
 }
 
-static void test_a_record_stays_while_a_shard_is_unavailable(void **state) {
-    (void)state;
+TEST(test_a_record_stays_while_a_shard_is_unavailable) {
     report(WORLD_A, 1);
     answer_walk(WORLD_A, COMMIT_TS);
     world_silence(world, world_find(world, COMMAND_RESOLVE, WORLD_B), STATUS_UNKNOWN_OUTCOME);
     assert_int_equal(world->call_count, 0);
 }
 
-static void test_waiting_records_are_bounded(void **state) {
-    (void)state;
+TEST(test_waiting_records_are_bounded) {
     for (uint32_t id = 0; id < 65 * COMMAND_RESOLUTIONS_MAX; id++) {
         report(WORLD_A, id);
     }
@@ -189,21 +176,4 @@ static void test_waiting_records_are_bounded(void **state) {
     assert_int_equal(entries, 64);
     report(WORLD_A, 1);
     world_advance(world, 0);  // teardown ends the walk
-}
-
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_an_abort_after_a_day_is_an_unknown_outcome),
-        TEST(test_a_prepare_after_a_day_has_an_unknown_outcome),
-        TEST(test_an_abort_after_an_hour_is_retried),
-        TEST(test_all_shards_get_the_lowest_closed_timestamp),
-        TEST(test_there_is_no_watermark_while_a_shard_is_unavailable),
-        TEST(test_one_walk_serves_all_shards_of_a_keyspace),
-        TEST(test_a_forget_has_no_timestamp_before_the_upgrade),
-        TEST(test_a_record_stays_while_a_shard_may_be_prepared),
-        TEST(test_a_record_stays_while_a_shard_is_unavailable),
-        TEST(test_waiting_records_are_bounded),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Cross-shard commits after shard B has run out of disk space.
+#include "tests/lib/test.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
 
 static struct world *world;
 static struct client client;
@@ -63,6 +59,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static void commit_after_b_filled(void) {
     commit(COMMAND_PUT, COMMAND_PUT);
     refuse_with_records(WORLD_B, WORLD_A);
@@ -70,8 +68,7 @@ static void commit_after_b_filled(void) {
 }
 
 // Regression: the abort records of refused commits used up the ballast.
-static void test_refusals_write_nothing_until_there_is_space(void **state) {
-    (void)state;
+TEST(test_refusals_write_nothing_until_there_is_space) {
     commit_after_b_filled();
     for (int i = 0; i < 3; i++) {
         refuse_without_records(WORLD_B);
@@ -85,8 +82,7 @@ static void test_refusals_write_nothing_until_there_is_space(void **state) {
     (void)prepare_at(WORLD_B);
 }
 
-static void test_the_part_that_will_be_refused_goes_first(void **state) {
-    (void)state;
+TEST(test_the_part_that_will_be_refused_goes_first) {
     commit(COMMAND_PUT, COMMAND_DELETE);
     refuse_with_records(WORLD_A, WORLD_B);
     commit(COMMAND_DELETE, COMMAND_PUT);
@@ -103,15 +99,13 @@ static void test_the_part_that_will_be_refused_goes_first(void **state) {
     refuse_without_records(WORLD_B);
 }
 
-static void test_a_later_refusal_needs_records(void **state) {
-    (void)state;
+TEST(test_a_later_refusal_needs_records) {
     commit_after_b_filled();
     world_prepared(world, WORLD_B, 5);
     refuse_with_records(WORLD_A, WORLD_B);
 }
 
-static void test_an_undecided_retry_stays_unknown(void **state) {
-    (void)state;
+TEST(test_an_undecided_retry_stays_unknown) {
     commit_after_b_filled();
     world_answer(world, prepare_at(WORLD_B),
                  &(struct command_txn_answer){.state = COMMAND_TXN_BUSY});
@@ -120,8 +114,7 @@ static void test_an_undecided_retry_stays_unknown(void **state) {
 }
 
 // Regression: clients with short deadlines used up the ballast.
-static void test_a_timeout_writes_nothing(void **state) {
-    (void)state;
+TEST(test_a_timeout_writes_nothing) {
     commit_after_b_filled();
     world_advance(world, 5000);
     expect_end(STATUS_UNKNOWN_OUTCOME);
@@ -134,8 +127,7 @@ static void test_a_timeout_writes_nothing(void **state) {
     expect_end(STATUS_UNKNOWN_OUTCOME);
 }
 
-static void test_a_retry_gets_its_outcome(void **state) {
-    (void)state;
+TEST(test_a_retry_gets_its_outcome) {
     commit_after_b_filled();
     struct command_prepare_view prepare;
     struct router_call *call = world_prepare(world, WORLD_B, &prepare);
@@ -150,26 +142,10 @@ static void test_a_retry_gets_its_outcome(void **state) {
     assert_int_equal(client_outcome(&client).timestamp.v, 7);
 }
 
-static void test_silence_is_not_a_refusal(void **state) {
-    (void)state;
+TEST(test_silence_is_not_a_refusal) {
     commit_after_b_filled();
     world_silence(world, prepare_at(WORLD_B), STATUS_UNKNOWN_OUTCOME);
     world_resolved(world, WORLD_B, COMMAND_DECIDE_PROBE, COMMAND_TXN_PREPARED, 5);
     world_prepared(world, WORLD_A, 6);
     assert_int_equal(client_outcome(&client).timestamp.v, 6);
-}
-
-#define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_refusals_write_nothing_until_there_is_space),
-        TEST(test_the_part_that_will_be_refused_goes_first),
-        TEST(test_a_later_refusal_needs_records),
-        TEST(test_an_undecided_retry_stays_unknown),
-        TEST(test_a_timeout_writes_nothing),
-        TEST(test_a_retry_gets_its_outcome),
-        TEST(test_silence_is_not_a_refusal),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

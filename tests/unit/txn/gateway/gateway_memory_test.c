@@ -1,11 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A transaction that outlives its call keeps no large prepares.
+#include "tests/lib/test.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
 
 static struct world *world;
 static struct client client;
@@ -31,6 +27,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static void cancel(void) {
     gateway_cancel(world->gateway, &client.call);
     assert_int_equal(client.result.status, STATUS_UNKNOWN_OUTCOME);
@@ -38,29 +36,17 @@ static void cancel(void) {
     assert_null(world_find(world, COMMAND_PREPARE, WORLD_B));
 }
 
-static void test_a_probe_replaces_a_prepare_in_flight(void **state) {
-    (void)state;
+TEST(test_a_probe_replaces_a_prepare_in_flight) {
     cancel();
     world_resolved(world, WORLD_B, COMMAND_DECIDE_PROBE, COMMAND_TXN_PREPARED, 6);
     world_resolved(world, WORLD_A, COMMAND_DECIDE_COMMIT, COMMAND_TXN_COMMITTED, 6);
 }
 
-static void test_a_probe_replaces_the_retry_of_a_prepare(void **state) {
-    (void)state;
+TEST(test_a_probe_replaces_the_retry_of_a_prepare) {
     world_answer(world, world_find(world, COMMAND_PREPARE, WORLD_B),
                  &(struct command_txn_answer){.state = COMMAND_TXN_BUSY});
     cancel();
     world_resolved(world, WORLD_B, COMMAND_DECIDE_PROBE, COMMAND_TXN_ABORTED, 0);
     world_resolved(world, WORLD_A, COMMAND_DECIDE_ABORT, COMMAND_TXN_ABORTED, 0);
     assert_int_equal(gateway_stats(world->gateway).in_flight, 0);
-}
-
-#define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_probe_replaces_a_prepare_in_flight),
-        TEST(test_a_probe_replaces_the_retry_of_a_prepare),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

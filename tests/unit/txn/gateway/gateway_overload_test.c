@@ -1,11 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A commit on shards A, B and C, some of whose prepares get OVERLOADED.
+#include "tests/lib/test.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
 
 static struct world *world;
 static struct client client;
@@ -31,6 +27,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static void overload(struct shard_id shard) {
     world_silence(world, world_prepare(world, shard, NULL), STATUS_OVERLOADED);
 }
@@ -54,8 +52,7 @@ static void expect_end(enum status status) {
 }
 
 // Regression: the attempt aborted, and so did every retry.
-static void test_each_prepared_part_makes_room_for_one_more(void **state) {
-    (void)state;
+TEST(test_each_prepared_part_makes_room_for_one_more) {
     overload(WORLD_B);
     overload(WORLD_C);
     expect_calls(1);
@@ -67,8 +64,7 @@ static void test_each_prepared_part_makes_room_for_one_more(void **state) {
     assert_int_equal(client_outcome(&client).timestamp.v, 7);
 }
 
-static void test_a_refusal_may_arrive_after_its_cause_has_ended(void **state) {
-    (void)state;
+TEST(test_a_refusal_may_arrive_after_its_cause_has_ended) {
     world_prepared(world, WORLD_A, 5);
     world_prepared(world, WORLD_B, 6);
     overload(WORLD_C);
@@ -76,8 +72,7 @@ static void test_a_refusal_may_arrive_after_its_cause_has_ended(void **state) {
     expect_end(STATUS_OK);
 }
 
-static void test_the_load_of_others_ends_the_commit(void **state) {
-    (void)state;
+TEST(test_the_load_of_others_ends_the_commit) {
     overload(WORLD_B);
     world_prepared(world, WORLD_A, 5);
     overload(WORLD_B);
@@ -89,8 +84,7 @@ static void test_the_load_of_others_ends_the_commit(void **state) {
     expect_calls(0);
 }
 
-static void test_a_throttled_part_is_not_postponed(void **state) {
-    (void)state;
+TEST(test_a_throttled_part_is_not_postponed) {
     world_end(world, world_prepare(world, WORLD_B, NULL),
               &(struct router_result){STATUS_OVERLOADED, .retry_after_ms = 70});
     expect_probe(WORLD_B);
@@ -100,8 +94,7 @@ static void test_a_throttled_part_is_not_postponed(void **state) {
 }
 
 // Only a prepare that holds nothing elsewhere may wait for an older transaction.
-static void test_a_resent_part_keeps_the_wait_order(void **state) {
-    (void)state;
+TEST(test_a_resent_part_keeps_the_wait_order) {
     overload(WORLD_B);
     world_refused(world, WORLD_A, COMMAND_REASON_LOCKED);
     expect_abort(WORLD_B);
@@ -113,8 +106,7 @@ static void test_a_resent_part_keeps_the_wait_order(void **state) {
     assert_non_null(world_find(world, COMMAND_PREPARE, WORLD_B));
 }
 
-static void test_a_part_does_not_wait_for_those_that_wait_for_it(void **state) {
-    (void)state;
+TEST(test_a_part_does_not_wait_for_those_that_wait_for_it) {
     world_refused(world, WORLD_A, COMMAND_REASON_LOCKED);
     expect_abort(WORLD_B);
     expect_abort(WORLD_C);
@@ -125,8 +117,7 @@ static void test_a_part_does_not_wait_for_those_that_wait_for_it(void **state) {
 }
 
 // The gateway has freed the prepares by then.
-static void test_a_postponed_part_is_probed_once_the_client_has_left(void **state) {
-    (void)state;
+TEST(test_a_postponed_part_is_probed_once_the_client_has_left) {
     overload(WORLD_B);
     overload(WORLD_C);
     gateway_cancel(world->gateway, &client.call);
@@ -136,19 +127,4 @@ static void test_a_postponed_part_is_probed_once_the_client_has_left(void **stat
     expect_probe(WORLD_B);
     expect_probe(WORLD_C);
     expect_abort(WORLD_A);
-}
-
-#define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_each_prepared_part_makes_room_for_one_more),
-        TEST(test_a_refusal_may_arrive_after_its_cause_has_ended),
-        TEST(test_the_load_of_others_ends_the_commit),
-        TEST(test_a_throttled_part_is_not_postponed),
-        TEST(test_a_resent_part_keeps_the_wait_order),
-        TEST(test_a_part_does_not_wait_for_those_that_wait_for_it),
-        TEST(test_a_postponed_part_is_probed_once_the_client_has_left),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

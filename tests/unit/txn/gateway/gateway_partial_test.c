@@ -2,15 +2,11 @@
 // Partial reads, over a router whose answers are the test's.
 #include "txn/gateway/gateway_partial.h"
 
+#include "tests/lib/test.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define MS UINT64_C(1000000)
 
@@ -36,6 +32,8 @@ static int teardown(void **state) {
     buf_deinit(&gaps);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static void on_done(struct router_call *done, const struct router_result *result) {
     (void)done;
@@ -113,8 +111,7 @@ static void expect_one_gap(struct slice low, struct slice high, enum status st) 
     assert_int_equal(codec_finish(&r), STATUS_OK);
 }
 
-static void test_reachable_shards_agree_on_one_snapshot(void **state) {
-    (void)state;
+TEST(test_reachable_shards_agree_on_one_snapshot) {
     start(COMMAND_READ, COMMAND_ANY);
     fail_with(WORLD_B, STATUS_DEADLINE_EXCEEDED);
     serve(WORLD_A, 70);
@@ -127,8 +124,7 @@ static void test_reachable_shards_agree_on_one_snapshot(void **state) {
     assert_int_equal(ended.certificate.method, COMMAND_METHOD_LEASE);
 }
 
-static void test_a_shard_that_fails_in_a_later_round_loses_its_rows(void **state) {
-    (void)state;
+TEST(test_a_shard_that_fails_in_a_later_round_loses_its_rows) {
     start(COMMAND_READ, COMMAND_STRONG);
     const uint64_t raised = world->hlc.last.v + 100;
     assert_int_equal(asked(WORLD_B)->deadline_ns, world->now_ns + 400 * MS);
@@ -143,8 +139,7 @@ static void test_a_shard_that_fails_in_a_later_round_loses_its_rows(void **state
     expect_rows_without_b(raised);
 }
 
-static void test_a_restart_does_not_wait_for_a_failed_shard_again(void **state) {
-    (void)state;
+TEST(test_a_restart_does_not_wait_for_a_failed_shard_again) {
     start(COMMAND_READ, COMMAND_STRONG);
     fail_with(WORLD_B, STATUS_DEADLINE_EXCEEDED);
     serve(WORLD_A, 1);
@@ -155,8 +150,7 @@ static void test_a_restart_does_not_wait_for_a_failed_shard_again(void **state) 
     expect_rows_without_b(2);
 }
 
-static void test_a_failed_shard_that_was_absorbed_is_no_gap(void **state) {
-    (void)state;
+TEST(test_a_failed_shard_that_was_absorbed_is_no_gap) {
     start(COMMAND_PIN, COMMAND_ANY);
     fail_with(WORLD_B, STATUS_DEADLINE_EXCEEDED);
     serve(WORLD_C, 5);
@@ -188,8 +182,7 @@ static void read_around_a_hole(enum command_kind kind) {
     serve(WORLD_C, 5);
 }
 
-static void test_a_hole_in_the_map_becomes_a_gap(void **state) {
-    (void)state;
+TEST(test_a_hole_in_the_map_becomes_a_gap) {
     read_around_a_hole(COMMAND_PIN);
     expect_one_gap(KEY("g"), KEY("p"), STATUS_UNAVAILABLE);
     buf_reset(&rows);
@@ -197,8 +190,7 @@ static void test_a_hole_in_the_map_becomes_a_gap(void **state) {
     expect_rows_without_b(5);
 }
 
-static void test_without_any_shard_there_is_no_snapshot(void **state) {
-    (void)state;
+TEST(test_without_any_shard_there_is_no_snapshot) {
     world->refuse = STATUS_OVERLOADED;
     start(COMMAND_PIN, COMMAND_ANY);
     assert_int_equal(ended.status, STATUS_OK);
@@ -212,31 +204,11 @@ static void test_without_any_shard_there_is_no_snapshot(void **state) {
     assert_true(slice_equal(gap.start, KEY("g")) && slice_equal(gap.end, KEY("k")));
 }
 
-static void test_errors_of_the_request_or_the_keyspace_fail_the_read(void **state) {
-    (void)state;
+TEST(test_errors_of_the_request_or_the_keyspace_fail_the_read) {
     start(COMMAND_READ, COMMAND_STRONG);
     fail_with(WORLD_A, STATUS_CLOCK_AHEAD);
     assert_int_equal(ended.status, STATUS_CLOCK_AHEAD);
     start(COMMAND_READ, COMMAND_STRONG);
     answer(WORLD_A, (struct router_result){STATUS_UNAVAILABLE, .barrier = COMMAND_BARRIER_SEAL});
     assert_int_equal(ended.status, STATUS_UNAVAILABLE);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_reachable_shards_agree_on_one_snapshot, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_shard_that_fails_in_a_later_round_loses_its_rows,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_restart_does_not_wait_for_a_failed_shard_again,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_failed_shard_that_was_absorbed_is_no_gap, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_hole_in_the_map_becomes_a_gap, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_without_any_shard_there_is_no_snapshot, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_errors_of_the_request_or_the_keyspace_fail_the_read,
-                                        setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The commit queue. Keys are single letters: a to f are on shard A, and g to o on shard B.
+#include "tests/lib/test.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
 #include "txn/command/command_merge.h"
 #include "txn/gateway/gateway_claim.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-
-#include <cmocka.h>
 
 enum { QUEUE_MAX = 8, CLIENTS = 12, KEYS_MAX = 101, SNAPSHOT = 10, TIMEOUT_MS = 10000 };
 
@@ -42,6 +39,8 @@ static int teardown(void **state) {
     }
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static struct slice key_of(char letter) {
     static uint8_t keys[UINT8_MAX + 1][SHARD_KEYSPACE_PREFIX_SIZE + 1];
@@ -119,8 +118,7 @@ static void contend(void) {
     assert_false(commit(2, "a", "a"));
 }
 
-static void test_queue_turn_spans_all_attempts(void **state) {
-    (void)state;
+TEST(test_queue_turn_spans_all_attempts) {
     assert_true(commit(1, "", "ah"));
     assert_false(commit(2, "", "bh"));
     world_refused(world, WORLD_B, COMMAND_REASON_LOCKED);
@@ -134,8 +132,7 @@ static void test_queue_turn_spans_all_attempts(void **state) {
     assert_int_equal(client_outcome(&clients[2]).timestamp.v, 6);
 }
 
-static void test_queue_compatible_commits_share_keys(void **state) {
-    (void)state;
+TEST(test_queue_compatible_commits_share_keys) {
     assert_true(commit(1, "a", "b"));
     assert_true(commit(2, "a", "b"));
     assert_false(commit(3, "c", "a"));
@@ -159,8 +156,7 @@ static void test_queue_compatible_commits_share_keys(void **state) {
     buf_deinit(&add);
 }
 
-static void test_queue_is_bypassed(void **state) {
-    (void)state;
+TEST(test_queue_is_bypassed) {
     const struct command_mutation puts[] = {{.kind = COMMAND_PUT, .key = KEY("a")},
                                             {.kind = COMMAND_PUT, .key = KEY("h")}};
     const struct command_condition exists = {.kind = COMMAND_EXISTS, .key = KEY("a")};
@@ -178,22 +174,19 @@ static void test_queue_is_bypassed(void **state) {
     assert_false(commit(6, "", many + 1));
 }
 
-static void test_queue_is_bypassed_when_full(void **state) {
-    (void)state;
+TEST(test_queue_is_bypassed_when_full) {
     for (uint32_t id = 1; id < CLIENTS; id++) {
         assert_int_equal(commit(id, "a", "a"), id == 1 || id > QUEUE_MAX);
     }
 }
 
-static void test_queue_is_bypassed_with_claims(void **state) {
-    (void)state;
+TEST(test_queue_is_bypassed_with_claims) {
     contend();
     clients[3].call.holds_claims = true;
     assert_true(commit(3, "a", "a"));
 }
 
-static void test_queue_waiter_is_overtaken_only_briefly(void **state) {
-    (void)state;
+TEST(test_queue_waiter_is_overtaken_only_briefly) {
     assert_true(commit(1, "a", "a"));
     assert_false(commit(2, "ab", "ab"));
     assert_true(commit(3, "b", "b"));
@@ -206,8 +199,7 @@ static void test_queue_waiter_is_overtaken_only_briefly(void **state) {
     assert_true(is_sent(4));
 }
 
-static void test_queue_retry_keeps_its_turn(void **state) {
-    (void)state;
+TEST(test_queue_retry_keeps_its_turn) {
     contend();
     world_advance(world, 300);
     reject(1);
@@ -220,8 +212,7 @@ static void test_queue_retry_keeps_its_turn(void **state) {
     assert_true(is_sent(2));
 }
 
-static void test_queue_retry_with_other_keys_frees_the_old_ones(void **state) {
-    (void)state;
+TEST(test_queue_retry_with_other_keys_frees_the_old_ones) {
     contend();
     assert_true(commit(3, "b", "b"));
     reject(1);
@@ -230,8 +221,7 @@ static void test_queue_retry_with_other_keys_frees_the_old_ones(void **state) {
     assert_true(is_sent(2));
 }
 
-static void test_queue_retry_with_claims_gives_up_its_turn(void **state) {
-    (void)state;
+TEST(test_queue_retry_with_claims_gives_up_its_turn) {
     contend();
     reject(1);
     struct gateway_claim claim = {.txn.v = {1}, .begin = {1}};
@@ -243,8 +233,7 @@ static void test_queue_retry_with_claims_gives_up_its_turn(void **state) {
     assert_true(is_sent(2));
 }
 
-static void test_queue_adapts_to_clients_that_do_not_retry(void **state) {
-    (void)state;
+TEST(test_queue_adapts_to_clients_that_do_not_retry) {
     for (uint32_t id = 1; id <= 7; id++) {
         assert_int_equal(commit(id, "a", "a"), id == 1);
     }
@@ -259,8 +248,7 @@ static void test_queue_adapts_to_clients_that_do_not_retry(void **state) {
     assert_false(commit(9, "a", "a"));
 }
 
-static void test_queue_turn_ends_despite_retries(void **state) {
-    (void)state;
+TEST(test_queue_turn_ends_despite_retries) {
     assert_true(commit(1, "a", "a"));
     world_advance(world, 500);
     reject(1);
@@ -271,8 +259,7 @@ static void test_queue_turn_ends_despite_retries(void **state) {
     assert_true(is_sent(2));
 }
 
-static void test_queue_wait_is_bounded(void **state) {
-    (void)state;
+TEST(test_queue_wait_is_bounded) {
     contend();
     assert_false(commit(3, "a", "a"));
     timeout_ms = 100;
@@ -287,8 +274,7 @@ static void test_queue_wait_is_bounded(void **state) {
     assert_true(is_sent(3));
 }
 
-static void test_queue_waiter_is_canceled(void **state) {
-    (void)state;
+TEST(test_queue_waiter_is_canceled) {
     contend();
     assert_false(commit(3, "a", "a"));
     gateway_cancel(world->gateway, &clients[2].call);
@@ -297,8 +283,7 @@ static void test_queue_waiter_is_canceled(void **state) {
     assert_true(is_sent(3));
 }
 
-static void test_queue_rejects_a_stale_waiter_early(void **state) {
-    (void)state;
+TEST(test_queue_rejects_a_stale_waiter_early) {
     clients[2].call.is_only_copy = true;
     contend();
     assert_false(commit(3, "a", "a"));
@@ -309,8 +294,7 @@ static void test_queue_rejects_a_stale_waiter_early(void **state) {
     assert_true(commit(2, "a", "a"));
 }
 
-static void test_queue_sends_a_waiter_whose_reads_are_current(void **state) {
-    (void)state;
+TEST(test_queue_sends_a_waiter_whose_reads_are_current) {
     clients[2].call.is_only_copy = clients[3].call.is_only_copy = true;
     contend();
     assert_false(commit(3, "b", "a"));
@@ -330,8 +314,7 @@ static struct router_call *go_stale(const char *writes, struct shard_id home) {
     return lookup;
 }
 
-static void test_queue_rejects_a_stale_waiter_that_its_home_does_not_know(void **state) {
-    (void)state;
+TEST(test_queue_rejects_a_stale_waiter_that_its_home_does_not_know) {
     struct router_call *lookup = go_stale("hb", WORLD_B);
     assert_false(commit(3, "a", "a"));
     world_end(world, lookup,
@@ -342,8 +325,7 @@ static void test_queue_rejects_a_stale_waiter_that_its_home_does_not_know(void *
     assert_true(commit(2, "a", "hb"));
 }
 
-static void test_queue_sends_a_possible_duplicate_to_the_shard(void **state) {
-    (void)state;
+TEST(test_queue_sends_a_possible_duplicate_to_the_shard) {
     const struct command_certificate proof = {.method = COMMAND_METHOD_LEASE};
     const struct router_result results[] = {
         {.status = STATUS_OK, .certificate = proof},
@@ -358,8 +340,7 @@ static void test_queue_sends_a_possible_duplicate_to_the_shard(void **state) {
     }
 }
 
-static void test_queue_lookup_is_canceled(void **state) {
-    (void)state;
+TEST(test_queue_lookup_is_canceled) {
     (void)go_stale("a", WORLD_A);
     gateway_cancel(world->gateway, &clients[2].call);
     assert_int_equal(clients[2].result.status, STATUS_CANCELLED);
@@ -367,8 +348,7 @@ static void test_queue_lookup_is_canceled(void **state) {
     (void)go_stale("a", WORLD_A);  // the gateway stops during this one
 }
 
-static void test_queue_age_includes_waits_and_retries(void **state) {
-    (void)state;
+TEST(test_queue_age_includes_waits_and_retries) {
     struct command_prepare_view prepare;
     const uint64_t arrived_us = env_wall_us(&world->env);
     contend();
@@ -386,8 +366,7 @@ static bool copy_queued(void *ctx, const struct gateway_queued *waiter) {
     return true;
 }
 
-static void test_queue_reports_the_key_and_its_holder(void **state) {
-    (void)state;
+TEST(test_queue_reports_the_key_and_its_holder) {
     struct gateway_queued waiter = {0};
     story = (struct story){.since_ns = world->now_ns};
     clients[2].call.story = &story;
@@ -402,31 +381,4 @@ static void test_queue_reports_the_key_and_its_holder(void **state) {
     assert_int_equal(story.waits.us[COMMAND_WAIT_LOCK], 30000);
     assert_int_equal(story.waits.holder.v[0], 1);
     assert_int_equal(story.longest.shard.v, WORLD_B.v);
-}
-
-int main(void) {
-#define QUEUE_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        QUEUE_TEST(test_queue_turn_spans_all_attempts),
-        QUEUE_TEST(test_queue_compatible_commits_share_keys),
-        QUEUE_TEST(test_queue_is_bypassed),
-        QUEUE_TEST(test_queue_is_bypassed_when_full),
-        QUEUE_TEST(test_queue_is_bypassed_with_claims),
-        QUEUE_TEST(test_queue_waiter_is_overtaken_only_briefly),
-        QUEUE_TEST(test_queue_retry_keeps_its_turn),
-        QUEUE_TEST(test_queue_retry_with_other_keys_frees_the_old_ones),
-        QUEUE_TEST(test_queue_retry_with_claims_gives_up_its_turn),
-        QUEUE_TEST(test_queue_adapts_to_clients_that_do_not_retry),
-        QUEUE_TEST(test_queue_turn_ends_despite_retries),
-        QUEUE_TEST(test_queue_wait_is_bounded),
-        QUEUE_TEST(test_queue_waiter_is_canceled),
-        QUEUE_TEST(test_queue_rejects_a_stale_waiter_early),
-        QUEUE_TEST(test_queue_sends_a_waiter_whose_reads_are_current),
-        QUEUE_TEST(test_queue_sends_a_possible_duplicate_to_the_shard),
-        QUEUE_TEST(test_queue_rejects_a_stale_waiter_that_its_home_does_not_know),
-        QUEUE_TEST(test_queue_lookup_is_canceled),
-        QUEUE_TEST(test_queue_age_includes_waits_and_retries),
-        QUEUE_TEST(test_queue_reports_the_key_and_its_holder),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

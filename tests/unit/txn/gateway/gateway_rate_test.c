@@ -3,14 +3,10 @@
 #include "txn/gateway/gateway_rate.h"
 
 #include "dataplane/base/mem.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define MS UINT64_C(1000000)
 
@@ -74,6 +70,8 @@ static int tear_down(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(set_up, tear_down);
+
 static void on_decided(void *ctx, const struct router_result *refusal) {
     struct request *request = ctx;
     assert_int_equal(request->verdict, WAITS);
@@ -134,7 +132,7 @@ static struct client *put(struct fixture *f) {
     return start(f, &(struct command_commit){{{1}}, .mutation_count = 1, .mutations = &mutation});
 }
 
-static void test_rate_admits_in_order_as_debt_is_repaid(void **state) {
+TEST(test_rate_admits_in_order_as_debt_is_repaid) {
     struct fixture *f = *state;
     world_advance(f->world, 10000);
     assert_int_equal(spend(f, RATE + 50)->verdict, ADMITTED);
@@ -150,7 +148,7 @@ static void test_rate_admits_in_order_as_debt_is_repaid(void **state) {
     assert_int_equal(second->verdict, ADMITTED);
 }
 
-static void test_rate_refuses_in_time_and_bounds_debt(void **state) {
+TEST(test_rate_refuses_in_time_and_bounds_debt) {
     struct fixture *f = *state;
     spend(f, 1000 * RATE);
     const struct request *patient = spend(f, 1);
@@ -165,7 +163,7 @@ static void test_rate_refuses_in_time_and_bounds_debt(void **state) {
     assert_int_equal(spend(f, 1)->verdict, ADMITTED);
 }
 
-static void test_rate_shares_a_bounded_queue(void **state) {
+TEST(test_rate_shares_a_bounded_queue) {
     struct fixture *f = *state;
     spend(f, 10 * RATE);
     for (uint32_t i = 0; i < WAITERS_MAX; i++) {
@@ -176,7 +174,7 @@ static void test_rate_shares_a_bounded_queue(void **state) {
     assert_int_equal(enter(f, (struct gateway_toll){2, .cost.ops = 1})->verdict, WAITS);
 }
 
-static void test_rate_charges_results_and_deposits(void **state) {
+TEST(test_rate_charges_results_and_deposits) {
     static const uint8_t rows[15000];
     struct fixture *f = *state;
     limit(f, RATE, 10000);
@@ -193,7 +191,7 @@ static void test_rate_charges_results_and_deposits(void **state) {
     assert_int_equal(f->world->started, 3);
 }
 
-static void test_rate_change_releases_waiters_and_debt(void **state) {
+TEST(test_rate_change_releases_waiters_and_debt) {
     struct fixture *f = *state;
     spend(f, 50 * RATE);
     const struct request *first = spend(f, 50 * RATE);
@@ -220,7 +218,7 @@ static struct client *put_checked(struct fixture *f, struct router_result status
     return client;
 }
 
-static void test_rate_refuses_only_new_commits(void **state) {
+TEST(test_rate_refuses_only_new_commits) {
     struct fixture *f = *state;
     struct router_result status = {.status = STATUS_UNAVAILABLE};
     spend(f, 50 * RATE);
@@ -235,7 +233,7 @@ static void test_rate_refuses_only_new_commits(void **state) {
     assert_int_equal(f->world->call_count, 2);
 }
 
-static void test_rate_lets_ongoing_work_finish(void **state) {
+TEST(test_rate_lets_ongoing_work_finish) {
     struct fixture *f = *state;
     struct gateway_toll toll = {.mode = GATEWAY_RATE_ONGOING, .cost.ops = 1000};
     spend(f, RATE + 1);
@@ -250,7 +248,7 @@ static void test_rate_lets_ongoing_work_finish(void **state) {
     assert_int_equal(slowed->verdict, ADMITTED);
 }
 
-static void test_rate_exempts_renewals_and_restores(void **state) {
+TEST(test_rate_exempts_renewals_and_restores) {
     struct fixture *f = *state;
     const struct command_condition held = {COMMAND_VALUE_EQUALS, KEY("a"), .value = KEY("me")};
     struct command_mutation renewal = {COMMAND_PUT, held.key, held.value,
@@ -271,7 +269,7 @@ static void test_rate_exempts_renewals_and_restores(void **state) {
     assert_int_equal(f->world->started, 2);
 }
 
-static void test_rate_exempts_a_release_but_no_acquisition(void **state) {
+TEST(test_rate_exempts_a_release_but_no_acquisition) {
     struct fixture *f = *state;
     struct command_condition test = {COMMAND_ABSENT, .key = KEY("a")};
     struct command_mutation write = {COMMAND_PUT, test.key, KEY("me"),
@@ -289,7 +287,7 @@ static void test_rate_exempts_a_release_but_no_acquisition(void **state) {
     assert_int_equal(f->world->started, 1);
 }
 
-static void test_rate_calls_can_be_canceled(void **state) {
+TEST(test_rate_calls_can_be_canceled) {
     struct fixture *f = *state;
     start(f, NULL);
     spend(f, 50 * RATE);
@@ -303,22 +301,4 @@ static void test_rate_calls_can_be_canceled(void **state) {
     }
     world_advance(f->world, 60000);
     assert_int_equal(f->world->call_count, 0);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_rate_admits_in_order_as_debt_is_repaid),
-        TEST(test_rate_refuses_in_time_and_bounds_debt),
-        TEST(test_rate_shares_a_bounded_queue),
-        TEST(test_rate_charges_results_and_deposits),
-        TEST(test_rate_change_releases_waiters_and_debt),
-        TEST(test_rate_refuses_only_new_commits),
-        TEST(test_rate_lets_ongoing_work_finish),
-        TEST(test_rate_exempts_renewals_and_restores),
-        TEST(test_rate_exempts_a_release_but_no_acquisition),
-        TEST(test_rate_calls_can_be_canceled),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

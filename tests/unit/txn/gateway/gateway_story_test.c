@@ -1,12 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a call over several shards waited for. The test writes the stories of its parts.
+#include "tests/lib/test.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 enum { US_PER_MS = 1000, DEADLINE_MS = 1000 };
 
@@ -34,6 +29,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // Does what the router does when the prepare at that shard begins to wait.
 static void waits(struct scene *self, struct shard_id shard, enum command_wait cause) {
     struct story *story = world_prepare(self->world, shard, NULL)->story;
@@ -49,7 +46,7 @@ static uint32_t ms_of(struct scene *self, enum command_wait cause) {
 
 // Goal: each step of a transaction that had to come again has its own time, and a shard that was
 // asked beside a slower one has none.
-static void test_story_follows_a_transaction_through_its_attempts(void **state) {
+TEST(test_story_follows_a_transaction_through_its_attempts) {
     struct scene *self = *state;
     self->world->clock = GATEWAY_WAIT;
     client_put_two(self->world, &self->client, 1, DEADLINE_MS);
@@ -78,7 +75,7 @@ static void test_story_follows_a_transaction_through_its_attempts(void **state) 
     assert_int_equal(self->story.longest.shard.v, WORLD_B.v);
 }
 
-static void test_story_at_the_deadline_is_that_of_the_silent_shard(void **state) {
+TEST(test_story_at_the_deadline_is_that_of_the_silent_shard) {
     struct scene *self = *state;
     client_put_two(self->world, &self->client, 1, DEADLINE_MS);
     waits(self, WORLD_A, COMMAND_WAIT_REPLICATION);
@@ -87,13 +84,4 @@ static void test_story_at_the_deadline_is_that_of_the_silent_shard(void **state)
     world_advance(self->world, DEADLINE_MS);
     assert_int_equal(ms_of(self, COMMAND_WAIT_LEADER), DEADLINE_MS);
     assert_int_equal(self->story.longest.shard.v, WORLD_B.v);
-}
-
-int main(void) {
-#define STORY_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        STORY_TEST(test_story_follows_a_transaction_through_its_attempts),
-        STORY_TEST(test_story_at_the_deadline_is_that_of_the_silent_shard),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,19 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a gateway does with the trace and the stamp in front of a commit.
+#include "tests/lib/test.h"
 #include "tests/unit/txn/gateway/gateway_world.h"
 #include "txn/command/command_context.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 // Goal: replicas of a release before version 5 never meet a trace.
-static void test_gateway_leaves_the_trace_out_before_version_5(void **state) {
+TEST(test_gateway_leaves_the_trace_out_before_version_5) {
     struct world *world = world_create(4, 4);
     struct client client;
-    (void)state;
     client_init(&client);
     const struct command_trace trace = {.present = true, .id = {1}, .parent = {2}};
     const struct command_mutation emit = {COMMAND_EMIT, KEY("a"),
@@ -43,11 +37,10 @@ static void test_gateway_leaves_the_trace_out_before_version_5(void **state) {
     client_deinit(&client);
 }
 
-static void test_gateway_stamps_each_part_from_version_12(void **state) {
+TEST(test_gateway_stamps_each_part_from_version_12) {
     struct world *world = world_create(4, 4);
     struct client client;
     struct command_stamp stamp;
-    (void)state;
     client_init(&client);
     command_stamp_init(&stamp, SLICE_LITERAL("ann"), SLICE_LITERAL("why"));
     const struct command_mutation writes[] = {
@@ -81,12 +74,4 @@ static void test_gateway_stamps_each_part_from_version_12(void **state) {
     }
     world_destroy(world);
     client_deinit(&client);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_gateway_leaves_the_trace_out_before_version_5),
-        cmocka_unit_test(test_gateway_stamps_each_part_from_version_12),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

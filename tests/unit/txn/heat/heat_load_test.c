@@ -1,16 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which workloads have a split key, and which requests count as load.
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 #include "txn/command/command.h"
 #include "txn/heat/heat.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #define SHARD ((struct shard_id){16})
 // Keys differ only beyond what the node's sample keeps of them.
@@ -38,6 +35,8 @@ static int teardown(void **state) {
     buf_deinit(&payload);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 // A separator may lack the last byte.
 static uint64_t number_of(const struct bytes *key) {
@@ -88,8 +87,7 @@ static void skewed(uint64_t number) {
     put_pair(key + 1, key);
 }
 
-static void test_heat_splits_where_the_requests_halve(void **state) {
-    (void)state;
+TEST(test_heat_splits_where_the_requests_halve) {
     expect(skewed, HEAT_SPLITS);
     assert_in_range(found, 45, 65);
 }
@@ -98,8 +96,7 @@ static void two_keys(uint64_t number) {
     get(number % 5 < 3 ? 7 : 9, COMMAND_STRONG);
 }
 
-static void test_heat_separates_two_hot_keys(void **state) {
-    (void)state;
+TEST(test_heat_separates_two_hot_keys) {
     expect(two_keys, HEAT_SPLITS);
     assert_int_equal(found, 9);
 }
@@ -108,8 +105,7 @@ static void two_groups(uint64_t number) {
     get(number % 2 == 0 ? 7 : 2 * 256 + 9, COMMAND_STRONG);
 }
 
-static void test_heat_splits_at_the_shortest_separator(void **state) {
-    (void)state;
+TEST(test_heat_splits_at_the_shortest_separator) {
     expect(two_groups, HEAT_SPLITS);
     assert_int_equal(found, 2 * 256);
 }
@@ -118,8 +114,7 @@ static void one_key(uint64_t number) {
     get(number % 5 == 0 ? prng_below(&prng, KEYS) : 500, COMMAND_STRONG);
 }
 
-static void test_heat_names_a_hot_key(void **state) {
-    (void)state;
+TEST(test_heat_names_a_hot_key) {
     expect(one_key, HEAT_HOT_KEY);
     assert_int_equal(found, 500);
 }
@@ -128,8 +123,7 @@ static void ascending(uint64_t number) {
     get(number, COMMAND_STRONG);
 }
 
-static void test_heat_does_not_split_ascending_keys(void **state) {
-    (void)state;
+TEST(test_heat_does_not_split_ascending_keys) {
     expect(ascending, HEAT_SEQUENTIAL);
 }
 
@@ -137,8 +131,7 @@ static void row_and_index(uint64_t number) {
     put_pair(number % KEYS, KEYS + prng_below(&prng, KEYS));
 }
 
-static void test_heat_does_not_split_transactions_apart(void **state) {
-    (void)state;
+TEST(test_heat_does_not_split_transactions_apart) {
     expect(row_and_index, HEAT_SPANNING);
 }
 
@@ -151,8 +144,7 @@ static void transfers(uint64_t number) {
     }
 }
 
-static void test_heat_weighs_spanning_commits_by_their_cost(void **state) {
-    (void)state;
+TEST(test_heat_weighs_spanning_commits_by_their_cost) {
     expect(transfers, HEAT_SPANNING);
 }
 
@@ -167,8 +159,7 @@ static void warehouses(uint64_t number) {
     }
 }
 
-static void test_heat_splits_between_warehouses(void **state) {
-    (void)state;
+TEST(test_heat_splits_between_warehouses) {
     expect(warehouses, HEAT_SPLITS);
     assert_in_range((found + 5) % 200, 0, 10);
 }
@@ -185,8 +176,7 @@ static uint64_t least_spanned(uint64_t low, uint64_t middle, uint64_t high) {
     return number;
 }
 
-static void test_heat_finds_the_least_spanned_key_near_the_middle(void **state) {
-    (void)state;
+TEST(test_heat_finds_the_least_spanned_key_near_the_middle) {
     assert_int_equal(least_spanned(250, 500, 750), 500);
     for (uint64_t i = 0; i < REQUESTS; i++) {
         put_pair(i % 4 * 200, i % 4 * 200 + 199);
@@ -197,8 +187,7 @@ static void test_heat_finds_the_least_spanned_key_near_the_middle(void **state) 
     assert_int_equal(least_spanned(450, 500, 550), 500);
 }
 
-static void test_heat_shortens_the_least_spanned_key(void **state) {
-    (void)state;
+TEST(test_heat_shortens_the_least_spanned_key) {
     for (uint64_t i = 0; i < REQUESTS; i++) {
         put_pair(i % 4 * 256 + 10, i % 4 * 256 + 200);
     }
@@ -216,8 +205,7 @@ static void add_up(void *ctx, struct shard_id shard, enum heat_class class, doub
     *(double *)ctx += requests;
 }
 
-static void test_heat_renewals_and_follower_reads_are_no_load(void **state) {
-    (void)state;
+TEST(test_heat_renewals_and_follower_reads_are_no_load) {
     expect(leaderless, HEAT_UNDECIDED);
     expect(ascending, HEAT_SEQUENTIAL);
     heat_note_busy(heat, 0, 5);
@@ -227,26 +215,4 @@ static void test_heat_renewals_and_follower_reads_are_no_load(void **state) {
     assert_int_equal(totals.busy_ns, 5);
     assert_in_range((uint64_t)requests, 8 * REQUESTS, 12 * REQUESTS);
     assert_int_equal(heat_of_second(heat, HEAT_SECONDS, add_up, &requests).requests, 0);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_heat_splits_where_the_requests_halve, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_heat_separates_two_hot_keys, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_heat_names_a_hot_key, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_heat_splits_at_the_shortest_separator, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_heat_shortens_the_least_spanned_key, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_heat_does_not_split_ascending_keys, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_heat_does_not_split_transactions_apart, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_heat_renewals_and_follower_reads_are_no_load, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_heat_weighs_spanning_commits_by_their_cost, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_heat_splits_between_warehouses, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_heat_finds_the_least_spanned_key_near_the_middle,
-                                        setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

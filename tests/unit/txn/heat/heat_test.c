@@ -2,15 +2,11 @@
 // Heat: what samples add up to, and which times are kept.
 #include "txn/heat/heat.h"
 
+#include "tests/lib/test.h"
 #include "txn/command/command.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #define SECOND UINT64_C(1000000000)
 #define START  (100 * SECOND)
@@ -48,8 +44,7 @@ static void note_read(struct heat *heat, uint64_t now_ns, uint64_t shard,
 
 // Goal: a burst at the end of each second is drawn as often as its start, and one key of a request
 // of two gets its whole rate; ten seconds later nothing is left.
-static void test_heat_estimates_rates_of_shards_and_keys(void **state) {
-    (void)state;
+TEST(test_heat_estimates_rates_of_shards_and_keys) {
     const struct slice keys[] = {SLICE_LITERAL("\0\0\0\1cold"), SLICE_LITERAL("\0\0\0\1hot")};
     struct heat *heat = heat_create(START, NULL);
     const uint64_t end_ns = START + 15 * SECOND;
@@ -68,8 +63,7 @@ static void test_heat_estimates_rates_of_shards_and_keys(void **state) {
 }
 
 // Goal: a young node divides by its own age; a long key is cut; garbage counts without a key.
-static void test_heat_takes_long_keys_and_garbage(void **state) {
-    (void)state;
+TEST(test_heat_takes_long_keys_and_garbage) {
     uint8_t key[300] = {0, 0, 0, 1, 'h'};
     struct heat *heat = heat_create(START, NULL);
     note_read(heat, START, 17,
@@ -85,8 +79,7 @@ static void test_heat_takes_long_keys_and_garbage(void **state) {
 }
 
 // Goal: of many shards the slowest are kept, each with its longest time, for ten seconds.
-static void test_heat_keeps_the_slowest_shards(void **state) {
-    (void)state;
+TEST(test_heat_keeps_the_slowest_shards) {
     struct heat *heat = heat_create(START, NULL);
     for (uint64_t shard = 100; shard < 200; shard++) {
         heat_note_time(heat, START, (struct shard_id){shard}, shard);
@@ -99,13 +92,4 @@ static void test_heat_keeps_the_slowest_shards(void **state) {
     assert_int_equal(heat_slowest_ns(heat, START, (struct shard_id){192}), 0);
     assert_int_equal(heat_slowest_ns(heat, START + 10 * SECOND, (struct shard_id){16}), 0);
     heat_destroy(heat);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_heat_estimates_rates_of_shards_and_keys),
-        cmocka_unit_test(test_heat_takes_long_keys_and_garbage),
-        cmocka_unit_test(test_heat_keeps_the_slowest_shards),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,12 +2,10 @@
 // Which keys a retry locks, and the token that carries them.
 #include "txn/interactive/interactive_retry.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/lib/test.h"
+
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { KEYSPACE = 1, BYTES_MAX = 16 << 20, KEY_SIZE = 8, SLOTS = 8 };
 
@@ -67,6 +65,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // Notes a conflict, and passes the result through a token.
 static void conflict(struct slice at, uint64_t elapsed_ms) {
     const struct interactive_conflict cause = {KEYSPACE, shard_user_key(at), elapsed_ms * 1000000,
@@ -87,8 +87,7 @@ static void expect_keys(const uint32_t *numbers, uint32_t count) {
     }
 }
 
-static void test_locks_escalate_with_conflicts(void **state) {
-    (void)state;
+TEST(test_locks_escalate_with_conflicts) {
     get(1);
     get(2);
     get(3);
@@ -109,8 +108,7 @@ static void test_locks_escalate_with_conflicts(void **state) {
     expect_keys((uint32_t[]){2, 1, 3, 17, 10, 12}, 6);
 }
 
-static void test_a_slow_attempt_counts_four_times(void **state) {
-    (void)state;
+TEST(test_a_slow_attempt_counts_four_times) {
     get(1);
     get(2);
     conflict(key(2), 101);
@@ -119,8 +117,7 @@ static void test_a_slow_attempt_counts_four_times(void **state) {
     expect_keys((uint32_t[]){2, 1}, 2);
 }
 
-static void test_a_quiet_key_is_locked_last_unless_it_is_written(void **state) {
-    (void)state;
+TEST(test_a_quiet_key_is_locked_last_unless_it_is_written) {
     for (uint32_t number = 1; number <= 4; number++) {
         if (number == 3) { scan(10, 12, false); }
         get(number);
@@ -135,8 +132,7 @@ static void test_a_quiet_key_is_locked_last_unless_it_is_written(void **state) {
     expect_keys((uint32_t[]){1, 4, 10, 2, 3}, 5);
 }
 
-static void test_a_token_is_bounded_and_keeps_the_latest_conflict(void **state) {
-    (void)state;
+TEST(test_a_token_is_bounded_and_keeps_the_latest_conflict) {
     for (uint32_t number = 0; number < 300; number++) {
         const struct slice at = sized_key(number, number < 200 ? KEY_SIZE : SHARD_KEY_SIZE_MAX);
         conflict(at, 101);
@@ -146,8 +142,7 @@ static void test_a_token_is_bounded_and_keeps_the_latest_conflict(void **state) 
     }
 }
 
-static void test_a_damaged_token_is_rejected(void **state) {
-    (void)state;
+TEST(test_a_damaged_token_is_rejected) {
     struct interactive_retry other;
     conflict(key(1), 101);
     for (size_t i = 0; i < token.size; i++) {
@@ -158,16 +153,4 @@ static void test_a_damaged_token_is_rejected(void **state) {
                          STATUS_CORRUPT);
         token.data[i] ^= 1;
     }
-}
-
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_locks_escalate_with_conflicts),
-        TEST(test_a_slow_attempt_counts_four_times),
-        TEST(test_a_quiet_key_is_locked_last_unless_it_is_written),
-        TEST(test_a_token_is_bounded_and_keeps_the_latest_conflict),
-        TEST(test_a_damaged_token_is_rejected),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Narrowing the read set: against a model, and at its bounds.
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 #include "txn/interactive/interactive.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { KEYSPACE = 1, BYTES_MAX = 16 << 20, KEY_SIZE = 8, SLOTS = 8 };
 
@@ -62,6 +59,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static bool conflicts(uint32_t number) {
     struct command_commit commit;
     const struct slice changed = key(number);
@@ -94,7 +93,7 @@ static void scan_randomly(struct prng *prng, uint32_t index, bool seen[NUMBERS])
     }
 }
 
-static void test_exactly_what_was_seen_conflicts(void **state) {
+TEST(test_exactly_what_was_seen_conflicts) {
     struct prng prng;
     prng_init(&prng, 1);
     for (int round = 0; round < 2000; round++) {
@@ -119,8 +118,7 @@ static void test_exactly_what_was_seen_conflicts(void **state) {
     }
 }
 
-static void test_a_long_scan_has_bounded_memory_and_narrows_its_last_page(void **state) {
-    (void)state;
+TEST(test_a_long_scan_has_bounded_memory_and_narrows_its_last_page) {
     enum { PAGE = 2000, PAGES = 500, FIRST = 10 * PAGE, LAST = FIRST + (PAGES - 1) * PAGE };
     scan(0, PAGE, false);
     for (uint32_t start = FIRST; start <= LAST; start += PAGE) {
@@ -133,8 +131,7 @@ static void test_a_long_scan_has_bounded_memory_and_narrows_its_last_page(void *
     assert_false(conflicts(1) || conflicts(LAST + 1799));
 }
 
-static void test_many_scans_keep_their_first_rows_and_lose_nothing_seen(void **state) {
-    (void)state;
+TEST(test_many_scans_keep_their_first_rows_and_lose_nothing_seen) {
     enum { STEP = 2002, SCANS = 1100, KEPT = 1024 };
     for (uint32_t i = 0; i < SCANS; i++) {
         scan(i * STEP, i * STEP + 2000, false);
@@ -150,7 +147,7 @@ static void test_many_scans_keep_their_first_rows_and_lose_nothing_seen(void **s
 }
 
 // The span absorbs the gets, so the full read set has one entry and the narrow one thousands.
-static void test_narrowing_never_exceeds_a_limit(void **state) {
+TEST(test_narrowing_never_exceeds_a_limit) {
     const uint32_t cases[][3] = {{COMMAND_OPS_MAX - 1, 0, false},
                                  {COMMAND_OPS_MAX - 1, 1, true},
                                  {COMMAND_OPS_MAX + 1, 0, true}};
@@ -167,15 +164,4 @@ static void test_narrowing_never_exceeds_a_limit(void **state) {
         (void)teardown(state);
         (void)setup(state);
     }
-}
-
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_exactly_what_was_seen_conflicts),
-        TEST(test_a_long_scan_has_bounded_memory_and_narrows_its_last_page),
-        TEST(test_many_scans_keep_their_first_rows_and_lose_nothing_seen),
-        TEST(test_narrowing_never_exceeds_a_limit),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,13 +3,9 @@
 #include "txn/lock/lock_escrow.h"
 
 #include "dataplane/base/prng.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 enum { OTHERS = 3, ROUNDS = 100000 };
 enum { HOLDS = 1, OUT_OF_BOUNDS = 2, OVERFLOWS = 4, BREAKS_ANOTHER = 8 };
@@ -47,8 +43,7 @@ static uint32_t results_of(const struct command_merge *merge, const struct comma
     return results;
 }
 
-static void test_escrow_verdict_holds_however_the_others_end(void **state) {
-    (void)state;
+TEST(test_escrow_verdict_holds_however_the_others_end) {
     const int64_t numbers[] = {0, INT64_MIN + 6, INT64_MAX - 6};
     uint32_t verdicts[LOCK_ESCROW_DEPENDS + 1] = {0};
     struct prng prng;
@@ -79,11 +74,4 @@ static void test_escrow_verdict_holds_however_the_others_end(void **state) {
     }
     assert_true(verdicts[LOCK_ESCROW_SUCCEEDS] > ROUNDS / 10);
     assert_true(verdicts[LOCK_ESCROW_FAILS] > ROUNDS / 100);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_escrow_verdict_holds_however_the_others_end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The leader limits what one entry stores. At 128 MiB, an entry may change 16 large sets.
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
 #include "txn/command/command_merge.h"
 #include "txn/crdt/crdt.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { SETS = 17, HOME_KEYS = 300, CALLS_MAX = 128, DEADLINE_MS = 3000, KEY_SIZE = 6 };
 
@@ -34,6 +30,8 @@ static int teardown(void **state) {
     }
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static struct slice key(uint32_t set) {
     static uint8_t keys[2 * SETS][KEY_SIZE];
@@ -160,8 +158,7 @@ static uint32_t resolve(uint32_t last) {
     return count;
 }
 
-static void test_too_many_large_sets_are_refused(void **state) {
-    (void)state;
+TEST(test_too_many_large_sets_are_refused) {
     fill_first(SETS);
     assert_non_null(strstr(expect(commit(1, 0, SETS), STATUS_RESOURCE_EXHAUSTED)->detail,
                            "16 MiB on one shard; change fewer sets per commit"));
@@ -169,8 +166,7 @@ static void test_too_many_large_sets_are_refused(void **state) {
     expect(commit(3, 0, SETS - 1), STATUS_OK);
 }
 
-static void test_a_retry_gets_its_outcome_after_the_sets_grew(void **state) {
-    (void)state;
+TEST(test_a_retry_gets_its_outcome_after_the_sets_grew) {
     const struct hlc_ts first = expect(commit(2, 0, SETS), STATUS_OK)->certificate.timestamp;
     fill_first(SETS - 1);
     fill(SETS - 1);  // still in flight when the prepare is admitted
@@ -182,8 +178,7 @@ static void test_a_retry_gets_its_outcome_after_the_sets_grew(void **state) {
     assert_int_equal(expect(commit(2, 0, SETS), STATUS_OK)->certificate.timestamp.v, first.v);
 }
 
-static void test_sets_are_measured_although_no_cache_holds_them_all(void **state) {
-    (void)state;
+TEST(test_sets_are_measured_although_no_cache_holds_them_all) {
     const struct hlc_ts first = expect(commit(1, 0, SETS), STATUS_OK)->certificate.timestamp;
     fill_first(SETS);
     world_make_cold(world);
@@ -192,8 +187,7 @@ static void test_sets_are_measured_although_no_cache_holds_them_all(void **state
     expect(commit(3, 0, SETS - 1), STATUS_OK);
 }
 
-static void test_resolutions_are_spread_over_entries(void **state) {
-    (void)state;
+TEST(test_resolutions_are_spread_over_entries) {
     fill_first(2 * SETS - 1);
     fill(2 * SETS - 1);  // still in flight, so the first transaction alone exceeds the limit
     expect_prepared(1, SETS, SETS);
@@ -206,8 +200,7 @@ static void test_resolutions_are_spread_over_entries(void **state) {
     assert_int_equal(resolve(7), 7);
 }
 
-static void test_late_resolutions_count_newer_versions_once(void **state) {
-    (void)state;
+TEST(test_late_resolutions_count_newer_versions_once) {
     fill_first(13);
     expect_prepared(1, 0, 1);
     expect_prepared(2, 0, 1);
@@ -221,8 +214,7 @@ static void test_late_resolutions_count_newer_versions_once(void **state) {
 }
 
 // Regression: merges in flight could overtake a transaction by 8 MiB on each of its sets.
-static void test_the_sets_of_a_transaction_share_the_rewrite_limit(void **state) {
-    (void)state;
+TEST(test_the_sets_of_a_transaction_share_the_rewrite_limit) {
     fill_first(4);
     expect_prepared(1, 0, 4);
     const struct world_call *first = &calls[call_count];
@@ -284,8 +276,7 @@ static struct world_call *join(uint32_t count, struct hlc_ts seen) {
     return join_state(0, count, seen, &(struct crdt){0});
 }
 
-static void test_a_counter_counts_the_values_that_it_hides(void **state) {
-    (void)state;
+TEST(test_a_counter_counts_the_values_that_it_hides) {
     static const uint8_t hidden[60000];
     struct buf value;
     struct codec_writer w = writer(&value);
@@ -304,8 +295,7 @@ static void test_a_counter_counts_the_values_that_it_hides(void **state) {
     buf_deinit(&value);
 }
 
-static void test_a_join_counts_the_values_that_it_keeps(void **state) {
-    (void)state;
+TEST(test_a_join_counts_the_values_that_it_keeps) {
     static const uint8_t value[60000];
     const struct command_mutation put = {COMMAND_PUT, .value = {value, sizeof(value)}};
     struct hlc_ts last = HLC_ZERO;
@@ -315,20 +305,4 @@ static void test_a_join_counts_the_values_that_it_keeps(void **state) {
     expect(join(HOME_KEYS, HLC_ZERO), STATUS_INVALID_ARGUMENT);
     expect(join(HOME_KEYS / 2, HLC_ZERO), STATUS_OK);
     expect(join(HOME_KEYS, last), STATUS_OK);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_too_many_large_sets_are_refused),
-        TEST(test_sets_are_measured_although_no_cache_holds_them_all),
-        TEST(test_a_retry_gets_its_outcome_after_the_sets_grew),
-        TEST(test_resolutions_are_spread_over_entries),
-        TEST(test_late_resolutions_count_newer_versions_once),
-        TEST(test_the_sets_of_a_transaction_share_the_rewrite_limit),
-        TEST(test_a_counter_counts_the_values_that_it_hides),
-        TEST(test_a_join_counts_the_values_that_it_keeps),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

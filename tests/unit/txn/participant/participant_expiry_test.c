@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads of keys that expire, through real replicas: rows, idle shards, and clocks that differ.
 #include "dataplane/base/mark.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
 #include "txn/command/command_versions.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { TTL_MS = 20000, GATEWAY = 4 };
 
@@ -47,6 +43,8 @@ static int teardown(void **state) {
     world_destroy(world);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static struct codec_reader rows(void) {
     struct codec_reader r;
@@ -102,8 +100,7 @@ static uint64_t newest_in_history(void) {
 #define STRONG ((struct command_snapshot){.consistency = COMMAND_STRONG})
 #define AT(ts) ((struct command_snapshot){COMMAND_AT, .at = {ts}})
 
-static void test_rows_tell_the_expiry_and_end_exactly_there(void **state) {
-    (void)state;
+TEST(test_rows_tell_the_expiry_and_end_exactly_there) {
     assert_int_equal(read_row(STRONG).expires.v, expires.v);
     assert_int_equal(scan_row(STRONG).expires.v, expires.v);
     assert_int_equal(mark_count("participant.met_expired"), 0);
@@ -116,24 +113,21 @@ static void test_rows_tell_the_expiry_and_end_exactly_there(void **state) {
     assert_int_equal(gone.version.v, expires.v);
 }
 
-static void test_a_strong_read_of_an_idle_shard_passes_the_expiry(void **state) {
-    (void)state;
+TEST(test_a_strong_read_of_an_idle_shard_passes_the_expiry) {
     world_run(world, TTL_MS);
     assert_false(read_row(STRONG).found);
     assert_true(call.certificate.timestamp.v >= expires.v);
     assert_int_equal(mark_count("participant.met_expired"), 1);
 }
 
-static void test_a_strong_scan_of_an_idle_shard_passes_the_expiry(void **state) {
-    (void)state;
+TEST(test_a_strong_scan_of_an_idle_shard_passes_the_expiry) {
     world_run(world, TTL_MS);
     assert_false(scan_row(STRONG).found);
     assert_int_equal(mark_count("participant.met_expired"), 1);
 }
 
 // Goal: a gateway whose clock is behind names a snapshot below an expiry that was shown before.
-static void test_an_expiry_before_first_contact_makes_a_snapshot_uncertain(void **state) {
-    (void)state;
+TEST(test_an_expiry_before_first_contact_makes_a_snapshot_uncertain) {
     struct command_snapshot behind = {COMMAND_STRONG, .at = {expires.v - 2}};
     world_run(world, TTL_MS);
     assert_false(read_row(STRONG).found);
@@ -149,8 +143,7 @@ static void test_an_expiry_before_first_contact_makes_a_snapshot_uncertain(void 
     assert_true(read_row(behind).found);
 }
 
-static void test_an_expired_key_stays_gone_when_clocks_go_back_and_its_leader_goes(void **state) {
-    (void)state;
+TEST(test_an_expired_key_stays_gone_when_clocks_go_back_and_its_leader_goes) {
     world_run(world, TTL_MS);
     assert_false(read_row(STRONG).found);
     for (uint32_t node = 1; node <= WORLD_NODES; node++) {
@@ -162,8 +155,7 @@ static void test_an_expired_key_stays_gone_when_clocks_go_back_and_its_leader_go
     assert_false(read_row(STRONG).found);
 }
 
-static void test_history_has_an_expired_version_until_the_frontier_passes_it(void **state) {
-    (void)state;
+TEST(test_history_has_an_expired_version_until_the_frontier_passes_it) {
     world_run(world, TTL_MS);
     assert_false(read_row(STRONG).found);
     world_run(world, 100);
@@ -174,26 +166,11 @@ static void test_history_has_an_expired_version_until_the_frontier_passes_it(voi
     assert_int_equal(read_row(STRONG).version.v, 0);
 }
 
-static void test_a_leader_below_version_10_logs_no_expiry(void **state) {
-    (void)state;
+TEST(test_a_leader_below_version_10_logs_no_expiry) {
     static const uint32_t before = CLUSTER_VERSION_9;
     world_node(world, 1)->env.cluster_version = &before;
     world_call_deinit(&call);
     put(2, STATUS_INVALID_ARGUMENT);
     assert_non_null(strstr(call.detail, "cluster version 10"));
     assert_int_equal(read_row(STRONG).expires.v, expires.v);
-}
-
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_rows_tell_the_expiry_and_end_exactly_there),
-        TEST(test_a_strong_read_of_an_idle_shard_passes_the_expiry),
-        TEST(test_a_strong_scan_of_an_idle_shard_passes_the_expiry),
-        TEST(test_an_expiry_before_first_contact_makes_a_snapshot_uncertain),
-        TEST(test_an_expired_key_stays_gone_when_clocks_go_back_and_its_leader_goes),
-        TEST(test_history_has_an_expired_version_until_the_frontier_passes_it),
-        TEST(test_a_leader_below_version_10_logs_no_expiry),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

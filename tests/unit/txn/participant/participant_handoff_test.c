@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Races for a lock in the shard that node 1 leads. Node 4 is a distant gateway.
 #include "dataplane/base/mark.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-
-#include <cmocka.h>
 
 #define OWNER        "0123456789abcdef012310cc10cc10cc"
 #define FORMER_OWNER "ffffffffffffffffffff10cc10cc10cc"
@@ -29,6 +26,8 @@ static int teardown(void **state) {
     world_destroy(world);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static void put_if_absent(struct world_call *call, uint32_t gateway, const char *value,
                           uint64_t timeout_ms) {
@@ -127,34 +126,29 @@ static void expect_rotation(uint64_t round_trip_ms, uint64_t hold_ms) {
 }
 
 // Regression: the first commit to reach the leader won, so a waiter on another node starved.
-static void test_gateways_take_turns(void **state) {
-    (void)state;
+TEST(test_gateways_take_turns) {
     const uint64_t before = mark_count("participant.awaits_lock_turn");
     expect_rotation(ROUND_TRIP_MS, 0);
     assert_true(mark_count("participant.awaits_lock_turn") > before);
 }
 
 // Regression: no attempt waited longer than a forwarded request may, so such a gateway starved.
-static void test_a_gateway_beyond_the_retry_interval_gets_its_turns(void **state) {
-    (void)state;
+TEST(test_a_gateway_beyond_the_retry_interval_gets_its_turns) {
     expect_rotation(900, 0);
 }
 
-static void test_turns_are_remembered_while_the_lock_is_held(void **state) {
-    (void)state;
+TEST(test_turns_are_remembered_while_the_lock_is_held) {
     expect_rotation(ROUND_TRIP_MS, 5000);
 }
 
-static void test_a_missed_turn_is_kept_for_the_retry(void **state) {
-    (void)state;
+TEST(test_a_missed_turn_is_kept_for_the_retry) {
     give_distant_gateway_next_turn();
     assert_true(is_delayed(OWNER, TIMEOUT_MS));
     assert_true(is_delayed(OWNER, TIMEOUT_MS));
     assert_int_equal(run(LATECOMER), 2);
 }
 
-static void test_a_gateway_that_stays_away_forfeits_its_turn(void **state) {
-    (void)state;
+TEST(test_a_gateway_that_stays_away_forfeits_its_turn) {
     give_distant_gateway_next_turn();
     world_run(world, 3000);
     assert_false(is_delayed(OWNER, TIMEOUT_MS));
@@ -176,8 +170,7 @@ static void expect_distant_gateway_to_beat(struct world_call *poll) {
 }
 
 // Regression: attempts on a held lock used up the next gateway's time, and then won at the release.
-static void test_a_poller_does_not_take_the_turn_at_a_release(void **state) {
-    (void)state;
+TEST(test_a_poller_does_not_take_the_turn_at_a_release) {
     struct world_call released;
     struct world_call poll;
     hold_while_distant_gateway_waits();
@@ -191,8 +184,7 @@ static void test_a_poller_does_not_take_the_turn_at_a_release(void **state) {
     expect_distant_gateway_to_beat(&poll);
 }
 
-static void test_a_turn_is_kept_at_an_expiry(void **state) {
-    (void)state;
+TEST(test_a_turn_is_kept_at_an_expiry) {
     struct world_call poll;
     hold_while_distant_gateway_waits();
     world_run(world, TTL_MS + 2);
@@ -201,8 +193,7 @@ static void test_a_turn_is_kept_at_an_expiry(void **state) {
 }
 
 // Regression: a release that was never proposed held back all attempts for a second.
-static void test_a_refused_release_delays_nobody(void **state) {
-    (void)state;
+TEST(test_a_refused_release_delays_nobody) {
     struct world_call call;
     const struct world_part writer = {
         .id = 1000, .attempt = 1, .begin = hlc_from_wall(1700000000000000), .key = KEY("a")};
@@ -221,8 +212,7 @@ static void test_a_refused_release_delays_nobody(void **state) {
     assert_in_range(attempt(LEADER, STATUS_CONDITION_FAILED), 0, ROUND_TRIP_MS / 4);
 }
 
-static void test_a_release_by_a_former_owner_delays_nobody(void **state) {
-    (void)state;
+TEST(test_a_release_by_a_former_owner_delays_nobody) {
     struct world_call released;
     struct world_call poll;
     hold_while_distant_gateway_waits();
@@ -234,8 +224,7 @@ static void test_a_release_by_a_former_owner_delays_nobody(void **state) {
 }
 
 // Regression: the leader assumed that the lock was free, and so gave nobody a turn at its expiry.
-static void test_a_turn_outlasts_a_release_by_a_former_owner(void **state) {
-    (void)state;
+TEST(test_a_turn_outlasts_a_release_by_a_former_owner) {
     struct world_call released;
     struct world_call poll;
     hold_while_distant_gateway_waits();
@@ -246,14 +235,12 @@ static void test_a_turn_outlasts_a_release_by_a_former_owner(void **state) {
     expect_distant_gateway_to_beat(&poll);
 }
 
-static void test_an_uncontended_lock_is_not_delayed(void **state) {
-    (void)state;
+TEST(test_an_uncontended_lock_is_not_delayed) {
     assert_false(is_delayed(OWNER, TIMEOUT_MS));
     assert_false(is_delayed(OWNER, TIMEOUT_MS));
 }
 
-static void test_other_values_are_not_delayed(void **state) {
-    (void)state;
+TEST(test_other_values_are_not_delayed) {
     const char *const values[] = {"v", "0123456789abcdef0123456789abcdef"};
     struct race race = LATECOMER;
     for (size_t i = 0; i < 4; i++) {
@@ -263,29 +250,7 @@ static void test_other_values_are_not_delayed(void **state) {
     }
 }
 
-static void test_a_short_timeout_is_met(void **state) {
-    (void)state;
+TEST(test_a_short_timeout_is_met) {
     give_distant_gateway_next_turn();
     (void)is_delayed(OWNER, ROUND_TRIP_MS);  // fails unless it acquires the lock
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_gateways_take_turns),
-        TEST(test_a_gateway_beyond_the_retry_interval_gets_its_turns),
-        TEST(test_turns_are_remembered_while_the_lock_is_held),
-        TEST(test_a_missed_turn_is_kept_for_the_retry),
-        TEST(test_a_gateway_that_stays_away_forfeits_its_turn),
-        TEST(test_a_poller_does_not_take_the_turn_at_a_release),
-        TEST(test_a_turn_is_kept_at_an_expiry),
-        TEST(test_a_refused_release_delays_nobody),
-        TEST(test_a_release_by_a_former_owner_delays_nobody),
-        TEST(test_a_turn_outlasts_a_release_by_a_former_owner),
-        TEST(test_an_uncontended_lock_is_not_delayed),
-        TEST(test_other_values_are_not_delayed),
-        TEST(test_a_short_timeout_is_met),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

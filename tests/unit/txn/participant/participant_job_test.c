@@ -3,15 +3,12 @@
 // name a mutant fail with it (--config=mutants, LIGHTCONE_MUTANT).
 #include "dataplane/base/mark.h"
 #include "tests/lib/fake_jobs.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
 #include "txn/participant/participant_internal.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 static struct world *world;
 static struct fake_jobs jobs;
@@ -184,10 +181,11 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 // --- Where a read runs ---
 
-static void test_cached_read_needs_no_job(void **state) {
-    (void)state;
+TEST(test_cached_read_needs_no_job) {
     cold = false;
     world_read(node(1), fresh(), KEY("a"), NULL);
     assert_int_equal(call.ended, 1);
@@ -195,8 +193,7 @@ static void test_cached_read_needs_no_job(void **state) {
     assert_int_equal(mark_count("participant.job"), 0);
 }
 
-static void test_read_keeps_its_snapshot_while_writes_go_on(void **state) {
-    (void)state;
+TEST(test_read_keeps_its_snapshot_while_writes_go_on) {
     for (uint32_t gateway = 1; gateway <= WORLD_NODES; gateway += 3) {
         (void)put(KEY("a"), "before");
         read_cold(gateway, (struct command_snapshot){0});
@@ -209,8 +206,7 @@ static void test_read_keeps_its_snapshot_while_writes_go_on(void **state) {
     }
 }
 
-static void test_scans_go_by_their_length(void **state) {
-    (void)state;
+TEST(test_scans_go_by_their_length) {
     load(3000, false);
     for (int reverse = 0; reverse < 2; reverse++) {
         cold = false;
@@ -222,8 +218,7 @@ static void test_scans_go_by_their_length(void **state) {
     }
 }
 
-static void test_pages_after_a_long_one_pass_the_cache_by(void **state) {
-    (void)state;
+TEST(test_pages_after_a_long_one_pass_the_cache_by) {
     load(3000, false);
     scan_takes(1001, false, 1, 1);
     world_scan(node(1), fresh(), &(struct command_scan){.start = KEY("b1000"), .row_limit = 1000});
@@ -232,8 +227,7 @@ static void test_pages_after_a_long_one_pass_the_cache_by(void **state) {
     ends_with(STATUS_OK);
 }
 
-static void test_deleted_keys_count_as_a_long_walk(void **state) {
-    (void)state;
+TEST(test_deleted_keys_count_as_a_long_walk) {
     load(3000, true);
     scan_takes(10, false, 1, 1);
     cold = false;
@@ -259,8 +253,7 @@ static void run_with_jobs(void) {
     }
 }
 
-static void test_damage_is_told_from_a_job(void **state) {
-    (void)state;
+TEST(test_damage_is_told_from_a_job) {
     read_corrupt_row();
     run_with_jobs();
     ends_with(STATUS_CORRUPT);
@@ -271,8 +264,7 @@ static void test_damage_is_told_from_a_job(void **state) {
     ends_with(STATUS_CORRUPT);
 }
 
-static void test_a_read_of_a_corrupt_row_reaches_the_next_leader(void **state) {
-    (void)state;
+TEST(test_a_read_of_a_corrupt_row_reaches_the_next_leader) {
     read_corrupt_row();
     assert_int_equal(replica_transfer(replica_table_find(node(1)->table, WORLD_LEFT), node(2)->id),
                      STATUS_OK);
@@ -280,8 +272,7 @@ static void test_a_read_of_a_corrupt_row_reaches_the_next_leader(void **state) {
     ends_with(STATUS_OK);
 }
 
-static void test_full_queue_is_overloaded(void **state) {
-    (void)state;
+TEST(test_full_queue_is_overloaded) {
     jobs.refuses = true;
     world_read(node(4), fresh(), KEY("a"), NULL);
     ends_with(STATUS_OVERLOADED);
@@ -299,8 +290,7 @@ static void test_full_queue_is_overloaded(void **state) {
 // --- What happens meanwhile ---
 
 // CHECKED_BEFORE
-static void test_frontier_that_passes_the_snapshot_refuses_the_read(void **state) {
-    (void)state;
+TEST(test_frontier_that_passes_the_snapshot_refuses_the_read) {
     read_cold(1, (struct command_snapshot){.consistency = COMMAND_AT, .at = first});
     const struct hlc_ts second = put(KEY("a"), "2");
     world_run(world, 100);
@@ -311,8 +301,7 @@ static void test_frontier_that_passes_the_snapshot_refuses_the_read(void **state
 }
 
 // CHECKED_BEFORE
-static void test_frontier_that_passes_a_strong_read_has_it_begin_anew(void **state) {
-    (void)state;
+TEST(test_frontier_that_passes_a_strong_read_has_it_begin_anew) {
     read_cold(1, (struct command_snapshot){0});
     const struct hlc_ts second = put(KEY("a"), "2");
     world_run(world, 100);
@@ -323,8 +312,7 @@ static void test_frontier_that_passes_a_strong_read_has_it_begin_anew(void **sta
     assert_int_equal(mark_count("participant.job_outdated"), 1);
 }
 
-static void test_frontier_below_the_snapshot_repeats_only_a_history(void **state) {
-    (void)state;
+TEST(test_frontier_below_the_snapshot_repeats_only_a_history) {
     const struct hlc_ts second = put(KEY("a"), "2");
     world_run(world, 100);
     read_cold(1, (struct command_snapshot){0});
@@ -340,8 +328,7 @@ static void test_frontier_below_the_snapshot_repeats_only_a_history(void **state
 }
 
 // EMPTIED_MEANWHILE: the replica is whole again when the job comes back.
-static void test_replica_that_was_emptied_meanwhile_reads_again(void **state) {
-    (void)state;
+TEST(test_replica_that_was_emptied_meanwhile_reads_again) {
     const struct state_machine *m = apply_machine(node(3)->apply);
     const uint64_t applied = m->applied(m->ctx, WORLD_LEFT);
     struct buf chunk;
@@ -370,8 +357,7 @@ static void test_replica_that_was_emptied_meanwhile_reads_again(void **state) {
 }
 
 // CONFIRMED_BEFORE
-static void test_deposed_leader_gives_no_certificate(void **state) {
-    (void)state;
+TEST(test_deposed_leader_gives_no_certificate) {
     world_read_within(node(1), fresh(), KEY("a"), NULL, 20000);
     fake_jobs_run(&jobs);
     world->cut = 1;
@@ -384,8 +370,7 @@ static void test_deposed_leader_gives_no_certificate(void **state) {
     shows("2");
 }
 
-static void test_split_meanwhile_sends_the_read_to_the_new_shard(void **state) {
-    (void)state;
+TEST(test_split_meanwhile_sends_the_read_to_the_new_shard) {
     struct world_call split;
     (void)put(KEY("g"), "right");
     world_read(node(1), fresh(), KEY("g"), NULL);
@@ -399,8 +384,7 @@ static void test_split_meanwhile_sends_the_read_to_the_new_shard(void **state) {
     assert_int_equal(call.certificate.shard.v, WORLD_HALF.v);
 }
 
-static void test_removed_replica_leaves_the_read_to_another(void **state) {
-    (void)state;
+TEST(test_removed_replica_leaves_the_read_to_another) {
     read_cold(3, (struct command_snapshot){.consistency = COMMAND_ANY});
     assert_int_equal(replica_table_remove(node(3)->table, WORLD_LEFT), STATUS_OK);
     cold = false;
@@ -410,8 +394,7 @@ static void test_removed_replica_leaves_the_read_to_another(void **state) {
 
 // --- Reads that end before their jobs ---
 
-static void test_cancelled_read_abandons_its_job(void **state) {
-    (void)state;
+TEST(test_cancelled_read_abandons_its_job) {
     read_cold(1, (struct command_snapshot){0});
     router_cancel(node(1)->router, &call.call);
     ends_with(STATUS_CANCELLED);
@@ -427,8 +410,7 @@ static void test_cancelled_read_abandons_its_job(void **state) {
     assert_int_equal(mark_count("participant.job_abandoned"), 1);
 }
 
-static void test_deadline_of_another_gateway_ends_the_job(void **state) {
-    (void)state;
+TEST(test_deadline_of_another_gateway_ends_the_job) {
     world_read_within(node(4), fresh(), KEY("a"), NULL, 200);
     ends_with(STATUS_DEADLINE_EXCEEDED);
     world_run(world, 200);
@@ -438,8 +420,7 @@ static void test_deadline_of_another_gateway_ends_the_job(void **state) {
 }
 
 // The teardown looks at the jobs.
-static void test_node_may_end_with_jobs_under_way(void **state) {
-    (void)state;
+TEST(test_node_may_end_with_jobs_under_way) {
     static struct world_call other;
     read_cold(4, (struct command_snapshot){0});
     world_read(node(1), &other, KEY("a"), NULL);
@@ -521,8 +502,8 @@ static int teardown_batches(void **state) {
     return teardown(state);
 }
 
-static void test_gets_of_a_turn_share_a_job_and_keep_their_snapshots(void **state) {
-    (void)state;
+TEST_WITH(test_gets_of_a_turn_share_a_job_and_keep_their_snapshots, setup_batches,
+          teardown_batches) {
     (void)put(KEY("b"), "other");
     start_get(2, KEY("b"));
     assert_int_equal(participant_deadline_ns(node(1)->participant), world->now_ns);
@@ -536,14 +517,13 @@ static void test_gets_of_a_turn_share_a_job_and_keep_their_snapshots(void **stat
     assert_int_equal(mark_count("participant.batched_read_on_loop"), 0);
 }
 
-static void test_small_batch_is_answered_in_its_turn(void **state) {
-    (void)state;
+TEST_WITH(test_small_batch_is_answered_in_its_turn, setup_batches, teardown_batches) {
     get_in_one_turn(BATCH_MIN - 1);
     gets_show(0, BATCH_MIN - 1, "1");
 }
 
-static void test_small_batches_are_offloaded_only_after_a_large_one(void **state) {
-    (void)state;
+TEST_WITH(test_small_batches_are_offloaded_only_after_a_large_one, setup_batches,
+          teardown_batches) {
     get_in_one_turn(BATCH_MIN);
     for (uint32_t i = 0; i < 20; i++) {
         world_read(node(1), fresh(), KEY("a"), NULL);
@@ -553,15 +533,13 @@ static void test_small_batches_are_offloaded_only_after_a_large_one(void **state
     }
 }
 
-static void test_rejected_batch_is_answered_in_its_turn(void **state) {
-    (void)state;
+TEST_WITH(test_rejected_batch_is_answered_in_its_turn, setup_batches, teardown_batches) {
     jobs.refuses = true;
     get_in_one_turn(BATCH_MIN);
     gets_show(0, BATCH_MIN, "1");
 }
 
-static void test_batch_leaves_cache_misses_to_short_jobs(void **state) {
-    (void)state;
+TEST_WITH(test_batch_leaves_cache_misses_to_short_jobs, setup_batches, teardown_batches) {
     cold = true;
     get_in_one_turn(BATCH_MIN);
     fake_jobs_finish(&jobs);
@@ -569,8 +547,7 @@ static void test_batch_leaves_cache_misses_to_short_jobs(void **state) {
     assert_int_equal(jobs.accepted[JOB_SHORT], BATCH_MIN);
 }
 
-static void test_queued_job_holds_no_large_rows(void **state) {
-    (void)state;
+TEST(test_queued_job_holds_no_large_rows) {
     cold = false;
     load(2000, false);
     scan(2000, false);
@@ -580,8 +557,7 @@ static void test_queued_job_holds_no_large_rows(void **state) {
     ends_with(STATUS_OK);
 }
 
-static void test_batch_holds_few_large_values(void **state) {
-    (void)state;
+TEST_WITH(test_batch_holds_few_large_values, setup_batches, teardown_batches) {
     static char large[100000];
     memset(large, 'x', sizeof(large) - 1);
     (void)put(KEY("a"), large);
@@ -593,8 +569,7 @@ static void test_batch_holds_few_large_values(void **state) {
     assert_int_equal(jobs.accepted[JOB_SHORT], 0);
 }
 
-static void test_canceled_gets_leave_the_rest_of_their_batch(void **state) {
-    (void)state;
+TEST_WITH(test_canceled_gets_leave_the_rest_of_their_batch, setup_batches, teardown_batches) {
     get_in_one_turn(4);
     participant_finish(&reads[0].exec);
     fake_jobs_run(&jobs);
@@ -605,8 +580,7 @@ static void test_canceled_gets_leave_the_rest_of_their_batch(void **state) {
 }
 
 // CHECKED_BEFORE
-static void test_batch_below_the_gc_threshold_is_read_again(void **state) {
-    (void)state;
+TEST_WITH(test_batch_below_the_gc_threshold_is_read_again, setup_batches, teardown_batches) {
     get_in_one_turn(BATCH_MIN);
     const struct hlc_ts second = put(KEY("a"), "2");
     world_run(world, 100);
@@ -619,8 +593,7 @@ static void test_batch_below_the_gc_threshold_is_read_again(void **state) {
 }
 
 // CONFIRMED_BEFORE
-static void test_batch_of_a_deposed_leader_is_not_served(void **state) {
-    (void)state;
+TEST_WITH(test_batch_of_a_deposed_leader_is_not_served, setup_batches, teardown_batches) {
     get_in_one_turn(BATCH_MIN);
     fake_jobs_run(&jobs);
     world->cut = 1;
@@ -634,49 +607,9 @@ static void test_batch_of_a_deposed_leader_is_not_served(void **state) {
 }
 
 // The teardown returns the first batch after the participant is freed.
-static void test_node_may_end_with_batches_queued_and_under_way(void **state) {
-    (void)state;
+TEST_WITH(test_node_may_end_with_batches_queued_and_under_way, setup_batches, teardown_batches) {
     get_in_one_turn(BATCH_MIN);
     start_get(BATCH_MIN, KEY("a"));
     assert_int_equal(jobs.count, 1);
     assert_true(participant_wants_turn(node(1)->participant));
-}
-
-#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
-#define BATCH_TEST(function) \
-    cmocka_unit_test_setup_teardown(function, setup_batches, teardown_batches)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_cached_read_needs_no_job),
-        TEST(test_read_keeps_its_snapshot_while_writes_go_on),
-        TEST(test_scans_go_by_their_length),
-        TEST(test_pages_after_a_long_one_pass_the_cache_by),
-        TEST(test_deleted_keys_count_as_a_long_walk),
-        TEST(test_damage_is_told_from_a_job),
-        TEST(test_a_read_of_a_corrupt_row_reaches_the_next_leader),
-        TEST(test_full_queue_is_overloaded),
-        TEST(test_frontier_that_passes_the_snapshot_refuses_the_read),
-        TEST(test_frontier_that_passes_a_strong_read_has_it_begin_anew),
-        TEST(test_frontier_below_the_snapshot_repeats_only_a_history),
-        TEST(test_replica_that_was_emptied_meanwhile_reads_again),
-        TEST(test_deposed_leader_gives_no_certificate),
-        TEST(test_split_meanwhile_sends_the_read_to_the_new_shard),
-        TEST(test_removed_replica_leaves_the_read_to_another),
-        TEST(test_cancelled_read_abandons_its_job),
-        TEST(test_deadline_of_another_gateway_ends_the_job),
-        TEST(test_node_may_end_with_jobs_under_way),
-        BATCH_TEST(test_gets_of_a_turn_share_a_job_and_keep_their_snapshots),
-        BATCH_TEST(test_small_batch_is_answered_in_its_turn),
-        BATCH_TEST(test_small_batches_are_offloaded_only_after_a_large_one),
-        BATCH_TEST(test_rejected_batch_is_answered_in_its_turn),
-        BATCH_TEST(test_batch_leaves_cache_misses_to_short_jobs),
-        TEST(test_queued_job_holds_no_large_rows),
-        BATCH_TEST(test_batch_holds_few_large_values),
-        BATCH_TEST(test_canceled_gets_leave_the_rest_of_their_batch),
-        BATCH_TEST(test_batch_below_the_gc_threshold_is_read_again),
-        BATCH_TEST(test_batch_of_a_deposed_leader_is_not_served),
-        BATCH_TEST(test_node_may_end_with_batches_queued_and_under_way),
-    };
-    return cmocka_run_group_tests_name("participant_job", tests, NULL, NULL);
 }

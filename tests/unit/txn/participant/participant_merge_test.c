@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // No answer to a merge depends on an undecided transaction. All requests go to key "a" at node 1,
 // its leader. Most cases run twice: the undecided transaction commits, or it aborts.
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
 #include "txn/command/command_merge.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { REQUESTS_MAX = 64, DEADLINE_MS = 3000, OLD = 10, MIDDLE = 20, YOUNG = 30 };
 
@@ -39,6 +35,8 @@ static int teardown(void **state) {
     }
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static void run(void) {
     world_run(world, 30);
@@ -153,16 +151,14 @@ static void race(struct command_merge first, bool commits, struct command_merge 
 }
 
 // Regression: a bounded counter refused a withdrawal after the deposit was acknowledged.
-static void test_merge_withdrawal_waits_for_a_prepared_deposit(void **state) {
-    (void)state;
+TEST(test_merge_withdrawal_waits_for_a_prepared_deposit) {
     race(add(100), false, withdraw(30), STATUS_CONDITION_FAILED);
     race(add(100), true, withdraw(30), STATUS_OK);
     expect_stored("70");
 }
 
 // Regression: a withdrawal was refused because of another one that later aborted.
-static void test_merge_withdrawal_waits_for_a_prepared_withdrawal(void **state) {
-    (void)state;
+TEST(test_merge_withdrawal_waits_for_a_prepared_withdrawal) {
     expect(commit(add(100)), STATUS_OK);
     race(withdraw(80), false, withdraw(30), STATUS_OK);
     race(withdraw(50), true, withdraw(30), STATUS_CONDITION_FAILED);
@@ -171,16 +167,14 @@ static void test_merge_withdrawal_waits_for_a_prepared_withdrawal(void **state) 
 
 // The prepared withdrawal may commit at a later timestamp, where its bound must still hold.
 // Regression: a merge could commit ahead of a prepared one and violate its bound.
-static void test_merge_respects_a_prepared_bound(void **state) {
-    (void)state;
+TEST(test_merge_respects_a_prepared_bound) {
     expect(commit(add(100)), STATUS_OK);
     race(withdraw(80), true, add(-30), STATUS_OK);
     expect_stored("-10");
 }
 
 // Regression: an acknowledged merge was lost when a concurrent one hit the 64-bit limit.
-static void test_merge_overflow_waits(void **state) {
-    (void)state;
+TEST(test_merge_overflow_waits) {
     expect(commit(add(INT64_MAX - 10)), STATUS_OK);
     race(add(7), true, add(7), STATUS_FAILED_PRECONDITION);
     race(add(-7), true, add(7), STATUS_OK);
@@ -189,8 +183,7 @@ static void test_merge_overflow_waits(void **state) {
 }
 
 // Regression: merges of two types on an absent key were both acknowledged; one was lost.
-static void test_merge_another_type_waits(void **state) {
-    (void)state;
+TEST(test_merge_another_type_waits) {
     race(insert("x"), false, add(1), STATUS_OK);
     mutate(new_request(), (struct command_mutation){COMMAND_DELETE, .key = KEY("a")});
     race(insert("x"), true, add(1), STATUS_FAILED_PRECONDITION);
@@ -216,8 +209,7 @@ static void fill_set(void) {
 }
 
 // Regression: an acknowledged merge was lost when a concurrent one filled the set.
-static void test_merge_full_set_drops_nothing(void **state) {
-    (void)state;
+TEST(test_merge_full_set_drops_nothing) {
     fill_set();
     race(insert("ww"), false, insert("x"), STATUS_OK);
     const struct request *last = prepared(prepare(insert("y"), MIDDLE));
@@ -252,18 +244,15 @@ static void overtake(bool in_flight) {
     assert_memory_equal(set.data + set.size - 4, "\1x\1y", 4);
 }
 
-static void test_merge_overtakes_a_prepared_one_up_to_a_limit(void **state) {
-    (void)state;
+TEST(test_merge_overtakes_a_prepared_one_up_to_a_limit) {
     overtake(false);
 }
 
-static void test_merge_counts_overtaking_merges_in_flight(void **state) {
-    (void)state;
+TEST(test_merge_counts_overtaking_merges_in_flight) {
     overtake(true);
 }
 
-static void test_merge_with_a_certain_result_does_not_wait(void **state) {
-    (void)state;
+TEST(test_merge_with_a_certain_result_does_not_wait) {
     expect(commit(add(100)), STATUS_OK);
     const struct request *first = prepare(withdraw(40), OLD);
     const struct request *hopeless = commit(withdraw(101));
@@ -278,8 +267,7 @@ static void test_merge_with_a_certain_result_does_not_wait(void **state) {
     expect_stored("0");
 }
 
-static void test_merge_older_prepare_waits_and_younger_dies(void **state) {
-    (void)state;
+TEST(test_merge_older_prepare_waits_and_younger_dies) {
     const struct request *deposit = prepared(prepare(add(100), MIDDLE));
     const struct request *older = prepare(withdraw(30), OLD);
     struct request *alone = new_merge(withdraw(30));
@@ -301,8 +289,7 @@ static void test_merge_older_prepare_waits_and_younger_dies(void **state) {
 }
 
 // The second copy is refused at the leader while the first is in flight.
-static void test_merge_refusal_spares_a_prepared_copy(void **state) {
-    (void)state;
+TEST(test_merge_refusal_spares_a_prepared_copy) {
     commit(add(100));
     const struct request *first = prepare(withdraw(30), YOUNG);
     prepare(add(1), OLD);
@@ -312,8 +299,7 @@ static void test_merge_refusal_spares_a_prepared_copy(void **state) {
     prepared(first);
 }
 
-static void test_merge_counts_merges_in_flight(void **state) {
-    (void)state;
+TEST(test_merge_counts_merges_in_flight) {
     expect(commit(add(100)), STATUS_OK);
     const struct request *undecided = prepare(withdraw(40), MIDDLE);
     const struct request *fits = commit(withdraw(40));
@@ -326,8 +312,7 @@ static void test_merge_counts_merges_in_flight(void **state) {
 }
 
 // The store still shows 100, but the withdrawal will find only the deposit.
-static void test_merge_counts_overwrites_in_flight(void **state) {
-    (void)state;
+TEST(test_merge_counts_overwrites_in_flight) {
     const struct command_mutation overwrites[] = {
         {COMMAND_DELETE, .key = KEY("a")}, {COMMAND_DELETE_RANGE, KEY("a"), .value = KEY("b")}};
     for (uint32_t i = 0; i < 2; i++) {
@@ -343,8 +328,7 @@ static void test_merge_counts_overwrites_in_flight(void **state) {
 }
 
 // Both prepares meet a lock at the leader, but none in the log.
-static void test_merge_behind_a_lock_that_is_being_released(void **state) {
-    (void)state;
+TEST(test_merge_behind_a_lock_that_is_being_released) {
     expect(commit(add(100)), STATUS_OK);
     resolve(prepared(prepare(assign("0"), OLD)), true);
     const struct request *deposit = prepare(add(50), MIDDLE);
@@ -352,8 +336,7 @@ static void test_merge_behind_a_lock_that_is_being_released(void **state) {
     prepared(deposit);
 }
 
-static void test_merge_waits_on_a_key_that_has_expired(void **state) {
-    (void)state;
+TEST(test_merge_waits_on_a_key_that_has_expired) {
     const struct command_mutation put = {COMMAND_PUT, KEY("a"), SLICE_LITERAL("plain"),
                                          .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = 100}};
     expect(mutate(new_request(), put), STATUS_OK);
@@ -377,8 +360,7 @@ static struct command_counter returned(const struct request *self) {
     return outcome.counters.items[0];
 }
 
-static void test_increment_waits_for_prepared_merges(void **state) {
-    (void)state;
+TEST(test_increment_waits_for_prepared_merges) {
     const struct request *undecided = prepared(prepare(add(100), MIDDLE));
     const struct request *waiter = commit(increment(1, 0));
     expect_waiting(waiter);
@@ -386,8 +368,7 @@ static void test_increment_waits_for_prepared_merges(void **state) {
     assert_int_equal(returned(waiter).value, 101);
 }
 
-static void test_increment_second_creator_keeps_the_first_expiry(void **state) {
-    (void)state;
+TEST(test_increment_second_creator_keeps_the_first_expiry) {
     const struct request *first = prepared(prepare(increment(1, 60000), MIDDLE));
     const struct request *second = commit(increment(1, 90000));
     expect_waiting(second);
@@ -398,15 +379,13 @@ static void test_increment_second_creator_keeps_the_first_expiry(void **state) {
                      hlc_add_us(world_answer(&first->call).timestamp, 60000000).v);
 }
 
-static void test_increment_rejects_a_ttl_for_a_permanent_counter(void **state) {
-    (void)state;
+TEST(test_increment_rejects_a_ttl_for_a_permanent_counter) {
     race(add(5), true, increment(1, TTL_MS), STATUS_FAILED_PRECONDITION);
     world_run(world, TTL_MS);
     expect_stored("5");
 }
 
-static void test_merge_resolved_late_stays_before_the_expiry(void **state) {
-    (void)state;
+TEST(test_merge_resolved_late_stays_before_the_expiry) {
     expect(commit(increment(1, TTL_MS)), STATUS_OK);
     const struct hlc_ts expires = returned(commit(increment(1, TTL_MS))).expires;
     const struct request *late = prepared(prepare(add(10), MIDDLE));
@@ -417,39 +396,10 @@ static void test_merge_resolved_late_stays_before_the_expiry(void **state) {
     expect_stored("100");
 }
 
-static void test_merge_bounds_hold_on_both_sides_of_the_expiry(void **state) {
-    (void)state;
+TEST(test_merge_bounds_hold_on_both_sides_of_the_expiry) {
     expect(commit(increment(100, TTL_MS)), STATUS_OK);
     race(withdraw(80), false, withdraw(30), STATUS_OK);
     world_run(world, TTL_MS);
     race(add(50), true, withdraw(30), STATUS_OK);
     expect_stored("20");
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_merge_withdrawal_waits_for_a_prepared_deposit),
-        TEST(test_merge_withdrawal_waits_for_a_prepared_withdrawal),
-        TEST(test_merge_respects_a_prepared_bound),
-        TEST(test_merge_overflow_waits),
-        TEST(test_merge_another_type_waits),
-        TEST(test_merge_full_set_drops_nothing),
-        TEST(test_merge_overtakes_a_prepared_one_up_to_a_limit),
-        TEST(test_merge_counts_overtaking_merges_in_flight),
-        TEST(test_merge_with_a_certain_result_does_not_wait),
-        TEST(test_merge_older_prepare_waits_and_younger_dies),
-        TEST(test_merge_refusal_spares_a_prepared_copy),
-        TEST(test_merge_counts_merges_in_flight),
-        TEST(test_merge_counts_overwrites_in_flight),
-        TEST(test_merge_behind_a_lock_that_is_being_released),
-        TEST(test_merge_waits_on_a_key_that_has_expired),
-        TEST(test_increment_waits_for_prepared_merges),
-        TEST(test_increment_second_creator_keeps_the_first_expiry),
-        TEST(test_increment_rejects_a_ttl_for_a_permanent_counter),
-        TEST(test_merge_resolved_late_stays_before_the_expiry),
-        TEST(test_merge_bounds_hold_on_both_sides_of_the_expiry),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,14 +2,9 @@
 // Which entries in flight a read may pass, and which prepares the leader refuses as stale. Node 1
 // leads the shard.
 #include "dataplane/base/mark.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
 #include "txn/command/command_merge.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 enum { CALLS_MAX = 32, DEADLINE_MS = 5000 };
 
@@ -60,6 +55,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static void hang_disks(bool hang) {
     for (uint32_t id = 1; id <= WORLD_REPLICAS; id++) {
         world_node(world, id)->disk_hangs = hang;
@@ -100,8 +97,7 @@ static void commit(struct world_part part, const struct world_call *prepared) {
     run();
 }
 
-static void test_pass_only_writes_of_other_keys(void **state) {
-    (void)state;
+TEST(test_pass_only_writes_of_other_keys) {
     const struct world_part resolved = part_of(100, KEY("c"));
     const struct world_part proposed = part_of(101, KEY("d"));
     const struct world_call *first = prepare(resolved);
@@ -129,8 +125,7 @@ static void test_pass_only_writes_of_other_keys(void **state) {
     assert_false(has_row(of_range));
 }
 
-static void test_pass_keeps_timestamps_of_strong_reads_in_order(void **state) {
-    (void)state;
+TEST(test_pass_keeps_timestamps_of_strong_reads_in_order) {
     struct world_call *call = next_call();
     hang_disks(true);
     put(KEY("b"));
@@ -141,8 +136,7 @@ static void test_pass_keeps_timestamps_of_strong_reads_in_order(void **state) {
     assert_true(has_row(call));
 }
 
-static void test_pass_no_merge_of_the_key(void **state) {
-    (void)state;
+TEST(test_pass_no_merge_of_the_key) {
     struct buf merge;
     buf_init(&merge, COMMAND_MERGE_SIZE_MAX);
     struct codec_writer w = codec_rewrite(&merge);
@@ -162,8 +156,7 @@ static void test_pass_no_merge_of_the_key(void **state) {
     assert_true(has_row(of_prepare));
 }
 
-static void test_pass_nothing_before_an_expiry(void **state) {
-    (void)state;
+TEST(test_pass_nothing_before_an_expiry) {
     mutate((struct command_mutation){COMMAND_PUT, KEY("a"),
                                      .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = 50}});
     hang_disks(true);
@@ -181,8 +174,7 @@ static void on_done(struct replica_proposal *proposal,
     (void)result;
 }
 
-static void test_pass_no_untracked_entry(void **state) {
-    (void)state;
+TEST(test_pass_no_untracked_entry) {
     static struct replica_proposal proposal;
     const struct command_mutation removal = {COMMAND_DELETE, .key = KEY("a")};
     struct buf entry;
@@ -222,8 +214,7 @@ static struct world_part update_of(uint64_t id) {
     return part;
 }
 
-static void test_stale_prepare_leaves_the_line_of_claimants(void **state) {
-    (void)state;
+TEST(test_stale_prepare_leaves_the_line_of_claimants) {
     claim(100, COMMAND_CLAIM_TAKE);
     claim(101, COMMAND_CLAIM_TAKE);
     claim(102, COMMAND_CLAIM_TAKE);
@@ -243,8 +234,7 @@ static void test_stale_prepare_leaves_the_line_of_claimants(void **state) {
     assert_int_equal(answer.timestamp.v, write->certificate.timestamp.v);
 }
 
-static void test_stale_prepare_of_a_committed_id_goes_to_the_log(void **state) {
-    (void)state;
+TEST(test_stale_prepare_of_a_committed_id_goes_to_the_log) {
     const struct world_part part = update_of(200);
     world_put(leader, next_call(), part.id, KEY("a"), SLICE_LITERAL("z"));
     run();
@@ -252,19 +242,4 @@ static void test_stale_prepare_of_a_committed_id_goes_to_the_log(void **state) {
     const struct world_call *call = prepare(part);
     claim(100, COMMAND_CLAIM_RELEASE);
     assert_int_equal(world_answer(call).reason, COMMAND_REASON_OTHER_REQUEST);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_pass_only_writes_of_other_keys),
-        TEST(test_pass_keeps_timestamps_of_strong_reads_in_order),
-        TEST(test_pass_no_merge_of_the_key),
-        TEST(test_pass_nothing_before_an_expiry),
-        TEST(test_pass_no_untracked_entry),
-        TEST(test_stale_prepare_leaves_the_line_of_claimants),
-        TEST(test_stale_prepare_of_a_committed_id_goes_to_the_log),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Full pools at a gateway (node 4) and at the leader of the left shard (node 1).
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 enum { SMALL = 2, LARGE = 64 };
 
@@ -56,18 +52,15 @@ static void fill_and_pass(uint32_t calls_max, uint32_t served_max) {
     world_destroy(world);
 }
 
-static void test_others_pass_a_full_gateway(void **state) {
-    (void)state;
+TEST(test_others_pass_a_full_gateway) {
     fill_and_pass(SMALL, LARGE);
 }
 
-static void test_others_pass_a_full_leader(void **state) {
-    (void)state;
+TEST(test_others_pass_a_full_leader) {
     fill_and_pass(LARGE, SMALL);
 }
 
-static void test_full_lock_tables_refuse_only_new_prepares(void **state) {
-    (void)state;
+TEST(test_full_lock_tables_refuse_only_new_prepares) {
     world = world_create_led();
     struct world_node *gateway = world_node(world, 4);
     struct fair_pool *pool = apply_lock_pool(world_node(world, 1)->apply);
@@ -95,13 +88,4 @@ static void test_full_lock_tables_refuse_only_new_prepares(void **state) {
     }
     assert_int_equal(pool->used, 0);
     world_destroy(world);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_others_pass_a_full_gateway),
-        cmocka_unit_test(test_others_pass_a_full_leader),
-        cmocka_unit_test(test_full_lock_tables_refuse_only_new_prepares),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

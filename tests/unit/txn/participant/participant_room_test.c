@@ -1,13 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which commits a leader with a full disk still proposes.
 #include "dataplane/replica/replica_room.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 static void expect(struct world *world, struct world_call *call, enum status status) {
     world_run(world, 100);
@@ -17,8 +12,7 @@ static void expect(struct world *world, struct world_call *call, enum status sta
 }
 
 // Regression: the retry of a commit got NO_SPACE instead of its outcome.
-static void test_full_disk_answers_retries(void **state) {
-    (void)state;
+TEST(test_full_disk_answers_retries) {
     struct world *world = world_create_led();
     struct world_node *leader = world_node(world, 1);
     struct world_call first;
@@ -42,8 +36,7 @@ static uint64_t last_index(struct world_node *node, struct shard_id shard) {
 }
 
 // Regression: retries used up the log space that reads and elections need.
-static void test_full_disk_does_not_log_a_finished_commit_again(void **state) {
-    (void)state;
+TEST(test_full_disk_does_not_log_a_finished_commit_again) {
     struct world *world = world_create_led();
     struct world_node *leader = world_node(world, 1);
     struct world_call call;
@@ -63,8 +56,7 @@ static void test_full_disk_does_not_log_a_finished_commit_again(void **state) {
     world_destroy(world);
 }
 
-static void test_full_disk_does_not_log_a_pending_commit_again(void **state) {
-    (void)state;
+TEST(test_full_disk_does_not_log_a_pending_commit_again) {
     struct world *world = world_create_led();
     struct world_node *leader = world_node(world, 1);
     struct world_call first;
@@ -98,8 +90,7 @@ static struct command_txn_answer expect_state(struct world *world, struct world_
     return answer;
 }
 
-static void test_full_disk_does_not_log_a_cross_shard_retry(void **state) {
-    (void)state;
+TEST(test_full_disk_does_not_log_a_cross_shard_retry) {
     struct world *world = world_create_led();
     struct world_node *leader = world_node(world, 1);
     const struct hlc_ts now = hlc_peek(&leader->hlc, env_wall_us(&leader->env));
@@ -141,8 +132,7 @@ static void test_full_disk_does_not_log_a_cross_shard_retry(void **state) {
     world_destroy(world);
 }
 
-static void test_full_disk_admits_parts_that_add_nothing(void **state) {
-    (void)state;
+TEST(test_full_disk_admits_parts_that_add_nothing) {
     struct world *world = world_create_led();
     struct world_node *leader = world_node(world, 1);
     const struct hlc_ts now = hlc_peek(&leader->hlc, env_wall_us(&leader->env));
@@ -159,8 +149,7 @@ static void test_full_disk_admits_parts_that_add_nothing(void **state) {
 }
 
 // Regression: gateways of release 0.3 used up the ballast with the records of rejected commits.
-static void test_abort_records_are_limited_unless_they_release_a_lock(void **state) {
-    (void)state;
+TEST(test_abort_records_are_limited_unless_they_release_a_lock) {
     struct world *world = world_create_led();
     struct world_node *leader = world_node(world, 1);
     const struct hlc_ts now = hlc_peek(&leader->hlc, env_wall_us(&leader->env));
@@ -198,8 +187,7 @@ static bool is_for_first_node(struct world *world, const struct world_letter *le
 }
 
 // Regression: a deposed leader answered NO_SPACE for an id that its successor had committed.
-static void test_no_space_requires_a_lease(void **state) {
-    (void)state;
+TEST(test_no_space_requires_a_lease) {
     struct world *world = world_create_led();
     struct world_node *old = world_node(world, 1);
     struct world_call call;
@@ -218,17 +206,4 @@ static void test_no_space_requires_a_lease(void **state) {
     world_run(world, 2000);
     expect(world, &call, STATUS_OK);
     world_destroy(world);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_full_disk_answers_retries),
-        cmocka_unit_test(test_full_disk_does_not_log_a_finished_commit_again),
-        cmocka_unit_test(test_full_disk_does_not_log_a_pending_commit_again),
-        cmocka_unit_test(test_full_disk_does_not_log_a_cross_shard_retry),
-        cmocka_unit_test(test_full_disk_admits_parts_that_add_nothing),
-        cmocka_unit_test(test_abort_records_are_limited_unless_they_release_a_lock),
-        cmocka_unit_test(test_no_space_requires_a_lease),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,15 +2,11 @@
 // A split at three replicas, with requests under way: what waits, what is cut anew, what is kept.
 // Node 1 leads the shard that splits at "f"; node 4 has a gateway and no replica.
 #include "dataplane/base/mark.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
 #include "txn/gateway/gateway.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 static struct world *world;
 static struct gateway *gateway;
@@ -39,6 +35,8 @@ static int teardown(void **state) {
     world_call_deinit(&call);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static void run(uint32_t ms) {
     for (uint32_t i = 0; i < ms; i++) {
@@ -92,8 +90,7 @@ static struct world_part part_of(uint64_t number, struct slice key) {
                                .value = SLICE_LITERAL("x")};
 }
 
-static void test_the_right_half_is_led_at_once_and_above_the_split(void **state) {
-    (void)state;
+TEST(test_the_right_half_is_led_at_once_and_above_the_split) {
     split_now();
     assert_true(replica_is_ready(replica_of(1, WORLD_HALF)));
     world_put(node(4), &call, 1, KEY("g"), SLICE_LITERAL("1"));
@@ -107,8 +104,7 @@ static bool loses_right_half(struct world *self, const struct world_letter *lett
     return letter->type == PEER_RAFT && letter->body->data[0] == WORLD_HALF.v;
 }
 
-static void test_the_right_half_begins_with_the_frontiers_of_its_split(void **state) {
-    (void)state;
+TEST(test_the_right_half_begins_with_the_frontiers_of_its_split) {
     world->lose = loses_right_half;
     split_now();
     struct replica_frontiers right;
@@ -124,8 +120,7 @@ static bool loses_answers_to_1(struct world *self, const struct world_letter *le
     return letter->type == PEER_RAFT && letter->to.v == 1;
 }
 
-static void test_a_leader_serves_no_read_while_its_split_is_in_the_log(void **state) {
-    (void)state;
+TEST(test_a_leader_serves_no_read_while_its_split_is_in_the_log) {
     world->lose = loses_answers_to_1;
     world_split(node(1), &split, KEY("f"));
     world_read(node(1), &call, KEY("g"), NULL);
@@ -137,8 +132,7 @@ static void test_a_leader_serves_no_read_while_its_split_is_in_the_log(void **st
     assert_int_equal(call.certificate.shard.v, WORLD_HALF.v);
 }
 
-static void test_prepares_wait_for_a_split_and_it_gives_up_in_time(void **state) {
-    (void)state;
+TEST(test_prepares_wait_for_a_split_and_it_gives_up_in_time) {
     const struct world_part parts[] = {part_of(1, KEY("a")), part_of(2, KEY("g"))};
     world_prepare(node(1), &call, &parts[0], 2000);
     run(3);
@@ -156,8 +150,7 @@ static void test_prepares_wait_for_a_split_and_it_gives_up_in_time(void **state)
     assert_int_equal(mark_count("participant.split_given_up"), 1);
 }
 
-static void test_the_log_stands_in_for_the_right_half_until_a_flush(void **state) {
-    (void)state;
+TEST(test_the_log_stands_in_for_the_right_half_until_a_flush) {
     split_now();
     const struct log_store *log = &node(2)->log->port;
     struct log_bounds bounds;
@@ -188,8 +181,7 @@ static struct hlc_ts commit_unheard(uint64_t ms) {
     return committed;
 }
 
-static void test_a_commit_of_one_shard_is_cut_anew_and_counts_once(void **state) {
-    (void)state;
+TEST(test_a_commit_of_one_shard_is_cut_anew_and_counts_once) {
     const struct hlc_ts committed = commit_unheard(3000);
     run(700);
     ends_with(&call, STATUS_OK);
@@ -197,8 +189,7 @@ static void test_a_commit_of_one_shard_is_cut_anew_and_counts_once(void **state)
     assert_int_equal(call.certificate.timestamp.v, committed.v);
 }
 
-static void test_a_commit_that_was_cut_anew_never_fails_by_silence(void **state) {
-    (void)state;
+TEST(test_a_commit_that_was_cut_anew_never_fails_by_silence) {
     (void)commit_unheard(1500);
     // The gateway learns of a later split with a hole behind it, and waits for the map.
     struct shard_descriptor later = {0};
@@ -210,8 +201,7 @@ static void test_a_commit_that_was_cut_anew_never_fails_by_silence(void **state)
     assert_int_equal(mark_count("router.given_back"), 1);
 }
 
-static void test_a_prepare_ends_at_a_split_and_a_new_attempt_follows(void **state) {
-    (void)state;
+TEST(test_a_prepare_ends_at_a_split_and_a_new_attempt_follows) {
     split_now();
     commit_both(1, KEY("a"), KEY("x"), 3000);
     run(50);
@@ -224,8 +214,7 @@ static bool note_anchor(void *ctx, const struct gateway_view *view) {
     return false;
 }
 
-static void test_the_home_is_named_by_the_first_key(void **state) {
-    (void)state;
+TEST(test_the_home_is_named_by_the_first_key) {
     const struct command_mutation puts[] = {{COMMAND_PUT, KEY("g"), .value = SLICE_EMPTY},
                                             {COMMAND_PUT, KEY("a"), .value = SLICE_EMPTY},
                                             {COMMAND_PUT, KEY("x"), .value = SLICE_EMPTY}};
@@ -244,8 +233,7 @@ static void test_the_home_is_named_by_the_first_key(void **state) {
 }
 
 // A FORGET gathers for a while, and the shard splits meanwhile.
-static void test_each_resolution_follows_its_own_anchor(void **state) {
-    (void)state;
+TEST(test_each_resolution_follows_its_own_anchor) {
     static const uint32_t version = CLUSTER_VERSION_RECEIPTS - 1;
     node(1)->env.cluster_version = node(4)->env.cluster_version = &version;
     commit_both(1, KEY("a"), KEY("x"), 3000);
@@ -258,21 +246,4 @@ static void test_each_resolution_follows_its_own_anchor(void **state) {
     apply_txn_look(node(1)->apply, WORLD_HALF, world_txn_id(2), &view);
     assert_true(view.forgotten);
     assert_true(mark_count("router.epoch_ended") > 0);
-}
-
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_the_right_half_is_led_at_once_and_above_the_split),
-        TEST(test_the_right_half_begins_with_the_frontiers_of_its_split),
-        TEST(test_a_leader_serves_no_read_while_its_split_is_in_the_log),
-        TEST(test_prepares_wait_for_a_split_and_it_gives_up_in_time),
-        TEST(test_the_log_stands_in_for_the_right_half_until_a_flush),
-        TEST(test_a_commit_of_one_shard_is_cut_anew_and_counts_once),
-        TEST(test_a_commit_that_was_cut_anew_never_fails_by_silence),
-        TEST(test_a_prepare_ends_at_a_split_and_a_new_attempt_follows),
-        TEST(test_the_home_is_named_by_the_first_key),
-        TEST(test_each_resolution_follows_its_own_anchor),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,13 +2,10 @@
 // The gateway (node 4) is behind a slow hop that no send queue shows, like the second of a detour.
 // Regression: each attempt sent another copy of the request, and got another copy of the result.
 #include "dataplane/base/minmax.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-
-#include <cmocka.h>
 
 enum { SIZE = 90000, SMALL_SIZE = 9000, NS_PER_BYTE = 30000, GATEWAY = 4, LETTERS_MAX = 4096 };
 
@@ -102,20 +99,19 @@ static int teardown(void **state) {
     return 0;
 }
 
-static void test_a_request_crosses_once(void **state) {
-    (void)state;
+TEST_FIXTURE(setup, teardown);
+
+TEST(test_a_request_crosses_once) {
     start_commit(&call, 2, SIZE);
     expect_success(3000, 1);
 }
 
-static void test_a_result_crosses_once(void **state) {
-    (void)state;
+TEST(test_a_result_crosses_once) {
     start_read();
     expect_success(3000, 1);
 }
 
-static void test_a_running_commit_is_not_resent(void **state) {
-    (void)state;
+TEST(test_a_running_commit_is_not_resent) {
     world_node(world, 2)->disk_hangs = world_node(world, 3)->disk_hangs = true;
     start_commit(&call, 2, SIZE);
     run_links(4000);
@@ -125,7 +121,7 @@ static void test_a_running_commit_is_not_resent(void **state) {
 }
 
 // The next call reuses the gateway's slot, while the leader still runs the abandoned one.
-static void test_a_commit_behind_an_abandoned_one_is_not_resent(void **state) {
+TEST(test_a_commit_behind_an_abandoned_one_is_not_resent) {
     const struct command_mutation put = {COMMAND_PUT, KEY("b"), .value = KEY("abandoned")};
     const struct command_commit commit = {.mutations = &put, .mutation_count = 1};
     world_node(world, 2)->disk_hangs = world_node(world, 3)->disk_hangs = true;
@@ -137,8 +133,7 @@ static void test_a_commit_behind_an_abandoned_one_is_not_resent(void **state) {
     test_a_running_commit_is_not_resent(state);
 }
 
-static void test_a_burst_of_small_commits_crosses_once(void **state) {
-    (void)state;
+TEST(test_a_burst_of_small_commits_crosses_once) {
     enum { COUNT = 12 };
     static struct world_call calls[COUNT];
     for (uint32_t i = 0; i < COUNT; i++) {
@@ -151,30 +146,26 @@ static void test_a_burst_of_small_commits_crosses_once(void **state) {
     }
 }
 
-static void test_each_lost_request_is_resent_once(void **state) {
-    (void)state;
+TEST(test_each_lost_request_is_resent_once) {
     slow.losses = 2;
     start_commit(&call, 2, SIZE);
     expect_success(9000, 3);
 }
 
-static void test_each_lost_result_is_resent_once(void **state) {
-    (void)state;
+TEST(test_each_lost_result_is_resent_once) {
     slow.losses = 2;
     start_read();
     expect_success(9000, 3);
 }
 
 // Nobody tells the gateway of the election.
-static void test_probes_find_the_next_leader(void **state) {
-    (void)state;
+TEST(test_probes_find_the_next_leader) {
     world->cut = 1;
     start_commit(&call, 2, SIZE);
     expect_success(6000, 2);
 }
 
-static void test_an_unanswered_commit_stays_unknown(void **state) {
-    (void)state;
+TEST(test_an_unanswered_commit_stays_unknown) {
     slow.losses = UINT32_MAX;
     start_commit(&call, 2, SIZE);
     run_links(20001);
@@ -191,8 +182,7 @@ static void start_large_prepare(void) {
 }
 
 // Regression: a prepare that took longer than clock.max_lead_ms to arrive was refused as skewed.
-static void test_a_slow_prepare_crosses_once(void **state) {
-    (void)state;
+TEST(test_a_slow_prepare_crosses_once) {
     start_large_prepare();
     expect_success(9000, 1);
 }
@@ -203,8 +193,7 @@ static struct env_queue no_connection(void *ctx, struct node_id peer, bool direc
 }
 
 // Regression: the copies that had waited for a connection were taken for a slow link.
-static void test_a_large_prepare_survives_a_reconnection(void **state) {
-    (void)state;
+TEST(test_a_large_prepare_survives_a_reconnection) {
     world_node(world, GATEWAY)->env.queue = no_connection;
     start_large_prepare();
     world_run(world, 5000);
@@ -212,23 +201,4 @@ static void test_a_large_prepare_survives_a_reconnection(void **state) {
     memset(slow.due_ns, 0, sizeof(slow.due_ns));
     world_node(world, GATEWAY)->env.send = network.send;
     expect_success(2000, slow.copies);
-}
-
-#define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_request_crosses_once),
-        TEST(test_a_result_crosses_once),
-        TEST(test_a_running_commit_is_not_resent),
-        TEST(test_a_commit_behind_an_abandoned_one_is_not_resent),
-        TEST(test_a_burst_of_small_commits_crosses_once),
-        TEST(test_each_lost_request_is_resent_once),
-        TEST(test_each_lost_result_is_resent_once),
-        TEST(test_probes_find_the_next_leader),
-        TEST(test_an_unanswered_commit_stays_unknown),
-        TEST(test_a_slow_prepare_crosses_once),
-        TEST(test_a_large_prepare_survives_a_reconnection),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

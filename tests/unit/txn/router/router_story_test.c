@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a call waited for, at the leader's node and through others. Node 1 leads the left shard.
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-
-#include <cmocka.h>
 
 enum { WAIT_MS = 1200, DEADLINE_MS = 10000, HOLDER = 7, US_PER_MS = 1000, NS_PER_US = 1000 };
 
@@ -30,6 +27,8 @@ static int teardown(void **state) {
     test_free(self);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static void begin_put(struct scene *self, uint32_t gateway, uint64_t deadline_ms) {
     const struct command_mutation put = {COMMAND_PUT, KEY("a"), .value = SLICE_LITERAL("v")};
@@ -75,7 +74,7 @@ static void put_behind_a_lock(struct scene *self, uint32_t gateway) {
     world_call_deinit(&other);
 }
 
-static void test_story_names_a_lock_and_its_holder(void **state) {
+TEST(test_story_names_a_lock_and_its_holder) {
     struct scene *self = *state;
     for (uint32_t gateway = 1; gateway <= WORLD_NODES; gateway++) {
         put_behind_a_lock(self, gateway);
@@ -86,7 +85,7 @@ static void test_story_names_a_lock_and_its_holder(void **state) {
 }
 
 // Goal: older gateways get the answer that they can decode, which still tells of a lock.
-static void test_story_before_version_5_lacks_the_holder(void **state) {
+TEST(test_story_before_version_5_lacks_the_holder) {
     static const uint32_t version = CLUSTER_VERSION_4;
     struct scene *self = *state;
     world_node(self->world, 1)->env.cluster_version = &version;
@@ -95,7 +94,7 @@ static void test_story_before_version_5_lacks_the_holder(void **state) {
 }
 
 // Goal: the answer comes after its attempt was given up, and still says which disk it was.
-static void test_story_tells_the_leaders_disk_from_those_of_its_followers(void **state) {
+TEST(test_story_tells_the_leaders_disk_from_those_of_its_followers) {
     struct scene *self = *state;
     for (uint32_t round = 0; round < 2 * WORLD_NODES; round++) {
         const bool own = round % 2 == 0;
@@ -112,7 +111,7 @@ static void test_story_tells_the_leaders_disk_from_those_of_its_followers(void *
     }
 }
 
-static void test_story_of_a_call_that_ends_at_its_deadline(void **state) {
+TEST(test_story_of_a_call_that_ends_at_its_deadline) {
     struct scene *self = *state;
     world_node(self->world, 1)->disk_hangs = true;
     begin_put(self, 1, WAIT_MS);
@@ -123,7 +122,7 @@ static void test_story_of_a_call_that_ends_at_its_deadline(void **state) {
     assert_int_equal(self->story.longest.node.v, 1);
 }
 
-static void test_story_of_a_leader_that_is_replaced(void **state) {
+TEST(test_story_of_a_leader_that_is_replaced) {
     struct scene *self = *state;
     self->world->cut = 1;
     begin_put(self, 2, DEADLINE_MS);
@@ -131,14 +130,13 @@ static void test_story_of_a_leader_that_is_replaced(void **state) {
     assert_int_equal(self->story.longest.node.v, 1);
 }
 
-static void test_story_waits_travel_behind_an_answer(void **state) {
+TEST_WITH(test_story_waits_travel_behind_an_answer, NULL, NULL) {
     const struct command_response sent = {
         .waits = {.us = {[COMMAND_WAIT_LOCK] = UINT32_MAX, [COMMAND_WAIT_DISK] = 1},
                   .holder = {{9}}}};
     struct command_response got;
     struct buf bytes;
     struct codec_writer w;
-    (void)state;
     buf_init(&bytes, 1 << 10);
     codec_writer_init(&w, &bytes);
     command_response_encode(&w, &(struct command_response){0});
@@ -153,17 +151,4 @@ static void test_story_waits_travel_behind_an_answer(void **state) {
                          STATUS_CORRUPT);
     }
     buf_deinit(&bytes);
-}
-
-int main(void) {
-#define STORY_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        STORY_TEST(test_story_names_a_lock_and_its_holder),
-        STORY_TEST(test_story_before_version_5_lacks_the_holder),
-        STORY_TEST(test_story_tells_the_leaders_disk_from_those_of_its_followers),
-        STORY_TEST(test_story_of_a_call_that_ends_at_its_deadline),
-        STORY_TEST(test_story_of_a_leader_that_is_replaced),
-        cmocka_unit_test(test_story_waits_travel_behind_an_answer),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,19 +2,16 @@
 // Where the messages of a watch end, and which of them get a cursor.
 #include "txn/watch/watch_batch.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
+#include "tests/lib/test.h"
+
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 #define TS(v) ((struct hlc_ts){v})
 enum { SMALL = 100, LARGE = 1 << 20 };
 
-static void test_a_cursor_never_splits_a_commit(void **state) {
+TEST(test_a_cursor_never_splits_a_commit) {
     struct watch_batch batch = {0};
-    (void)state;
     assert_false(watch_batch_end_message(&batch, HLC_ZERO));
     assert_true(watch_batch_end_message(&batch, TS(5)));
     assert_true(watch_batch_add(&batch, TS(10)));
@@ -23,9 +20,8 @@ static void test_a_cursor_never_splits_a_commit(void **state) {
     assert_true(watch_batch_end_message(&batch, TS(10)));
 }
 
-static void test_a_busy_watch_gets_cursors(void **state) {
+TEST(test_a_busy_watch_gets_cursors) {
     struct watch_batch batch = {0};
-    (void)state;
     assert_true(watch_batch_add(&batch, TS(10)));
     assert_false(watch_batch_should_end(&batch, TS(10), TS(10), SMALL));
     assert_true(watch_batch_should_end(&batch, TS(10), TS(10), LARGE / 2));
@@ -37,9 +33,8 @@ static void test_a_busy_watch_gets_cursors(void **state) {
     assert_false(watch_batch_should_end(&batch, TS(11), TS(11), 0));
 }
 
-static void test_a_restore_is_a_batch_of_its_own(void **state) {
+TEST(test_a_restore_is_a_batch_of_its_own) {
     struct watch_batch batch = {0};
-    (void)state;
     assert_true(watch_batch_add(&batch, TS(10)));
     assert_true(watch_batch_should_end(&batch, TS(12), TS(19), SMALL));
     assert_true(watch_batch_end_message(&batch, TS(12)));
@@ -49,17 +44,15 @@ static void test_a_restore_is_a_batch_of_its_own(void **state) {
     assert_false(watch_batch_end_message(&batch, TS(12)));
 }
 
-static void test_changes_continue_from_the_snapshot(void **state) {
+TEST(test_changes_continue_from_the_snapshot) {
     struct watch_batch batch = {.snapshot = TS(10)};
-    (void)state;
     assert_false(watch_batch_add(&batch, TS(10)));
     assert_true(watch_batch_add(&batch, TS(11)));
 }
 
-static void test_only_a_whole_cursor_decodes(void **state) {
+TEST(test_only_a_whole_cursor_decodes) {
     uint8_t bytes[WATCH_CURSOR_SIZE + 1] = {0};
     struct watch_cursor cursor = {0};
-    (void)state;
     const struct slice encoded = watch_cursor_encode((struct watch_cursor){7, TS(9)}, bytes);
     for (size_t size = 0; size <= sizeof(bytes); size++) {
         assert_int_equal(watch_cursor_decode(slice_make(bytes, size), &cursor),
@@ -69,15 +62,4 @@ static void test_only_a_whole_cursor_decodes(void **state) {
     assert_int_equal(cursor.after.v, 9);
     bytes[0]++;
     assert_int_equal(watch_cursor_decode(encoded, &cursor), STATUS_CORRUPT);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_cursor_never_splits_a_commit),
-        cmocka_unit_test(test_a_busy_watch_gets_cursors),
-        cmocka_unit_test(test_a_restore_is_a_batch_of_its_own),
-        cmocka_unit_test(test_changes_continue_from_the_snapshot),
-        cmocka_unit_test(test_only_a_whole_cursor_decodes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

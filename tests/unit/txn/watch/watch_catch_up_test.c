@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What it costs a watch to catch up, and the life of the change index.
 #include "tests/lib/fake_jobs.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/watch/watch_fixture.h"
 #include "txn/apply/apply_index.h"
 #include "txn/apply/apply_sweep.h"
@@ -82,9 +83,10 @@ static void expect_no_scan(void) {
 
 // --- Resuming ---
 
+TEST_FIXTURE(setup, teardown);
+
 // Regression: ten missed changes cost a scan of the whole range.
-static void test_a_resume_after_a_restart_reads_what_was_missed(void **state) {
-    (void)state;
+TEST(test_a_resume_after_a_restart_reads_what_was_missed) {
     const uint64_t checkpoint = watch_and_leave();
     restart();
     for (uint32_t node = 1; node <= WORLD_REPLICAS; node++) {
@@ -96,8 +98,7 @@ static void test_a_resume_after_a_restart_reads_what_was_missed(void **state) {
 }
 
 // Regression: only the serving replica buffered changes.
-static void test_a_failover_needs_no_scan(void **state) {
-    (void)state;
+TEST(test_a_failover_needs_no_scan) {
     const uint64_t checkpoint = watch_and_leave();
     world->cut = 1;
     world_run(world, 60000);
@@ -110,8 +111,7 @@ static void test_a_failover_needs_no_scan(void **state) {
 }
 
 // Regression: a split discarded the buffer.
-static void test_both_halves_of_a_split_keep_the_index(void **state) {
-    (void)state;
+TEST(test_both_halves_of_a_split_keep_the_index) {
     struct world_call call;
     const uint64_t checkpoint = watch_and_leave();
     world_split(world_node(world, 1), &call, KEY("f\1"));
@@ -132,8 +132,7 @@ static void test_both_halves_of_a_split_keep_the_index(void **state) {
     apply_destroy(reloaded);
 }
 
-static void test_a_feed_leaves_a_replica_that_has_to_scan(void **state) {
-    (void)state;
+TEST(test_a_feed_leaves_a_replica_that_has_to_scan) {
     const uint64_t checkpoint = watch_and_leave();
     world_run(world, 100);
     apply_index_drop(world_node(world, 3)->apply, 1, 2);
@@ -145,8 +144,7 @@ static void test_a_feed_leaves_a_replica_that_has_to_scan(void **state) {
 }
 
 // Regression: it cost a seek for each second in which the keyspace was written.
-static void test_a_modest_range_does_not_pay_for_its_time_away(void **state) {
-    (void)state;
+TEST(test_a_modest_range_does_not_pay_for_its_time_away) {
     enum { ROWS = 40, SECONDS = 80 };
     for (uint32_t i = 0; i < ROWS; i++) {
         (void)put(slice_make((uint8_t[]){0, 0, 0, 1, 'c', (uint8_t)i}, 6), ".");
@@ -184,22 +182,19 @@ static void resume_beside(uint32_t writes_per_second) {
 }
 
 // Regression: each shard of a quiet keyspace took up to two seeks per second of the backlog.
-static void test_a_resume_steps_over_a_few_writes_of_other_ranges(void **state) {
-    (void)state;
+TEST(test_a_resume_steps_over_a_few_writes_of_other_ranges) {
     resume_beside(2);
     assert_int_equal(mark_count("changes.index_seek"), 0);
 }
 
-static void test_a_resume_seeks_past_many_writes_of_other_ranges(void **state) {
-    (void)state;
+TEST(test_a_resume_seeks_past_many_writes_of_other_ranges) {
     resume_beside(40);
     assert_in_range(mark_count("changes.index_seek"), AWAY_SECONDS, UINT64_C(3) * AWAY_SECONDS);
     assert_in_range(mark_count("changes.index_entry"), 0, UINT64_C(5) * AWAY_SECONDS);
 }
 
 // Regression: the replica forgot after 3 s that the watch had started at the beginning.
-static void test_a_watch_of_a_restored_keyspace_survives_a_pause(void **state) {
-    (void)state;
+TEST(test_a_watch_of_a_restored_keyspace_survives_a_pause) {
     const struct hlc_ts restored = {write_filler()};
     struct world_call call;
     struct buf order;
@@ -221,8 +216,7 @@ static void test_a_watch_of_a_restored_keyspace_survives_a_pause(void **state) {
 
 // --- First watches ---
 
-static void test_a_first_watch_at_a_recent_commit_needs_no_scan(void **state) {
-    (void)state;
+TEST(test_a_first_watch_at_a_recent_commit_needs_no_scan) {
     (void)write_filler();
     restart();
     const uint64_t after = put(KEY("c"), "0");
@@ -235,8 +229,7 @@ static void test_a_first_watch_at_a_recent_commit_needs_no_scan(void **state) {
 }
 
 // Regression: each full window took another scan.
-static void test_a_first_watch_into_the_past_scans_once(void **state) {
-    (void)state;
+TEST(test_a_first_watch_into_the_past_scans_once) {
     const uint64_t last = write_filler();
     restart();
     open_at(1, 1);
@@ -245,8 +238,7 @@ static void test_a_first_watch_into_the_past_scans_once(void **state) {
 }
 
 // Regression: each window read all of them.
-static void test_keys_with_one_expiry_time_are_read_in_few_passes(void **state) {
-    (void)state;
+TEST(test_keys_with_one_expiry_time_are_read_in_few_passes) {
     open_expiring(1, 0);
     assert_string_equal(within(10), "");
     const struct hlc_ts expires = hlc_add_us((struct hlc_ts){write_old_filler()}, 20000000);
@@ -267,8 +259,7 @@ static void test_keys_with_one_expiry_time_are_read_in_few_passes(void **state) 
 }
 
 // Regression: each watcher got its own scan of the range.
-static void test_watchers_share_a_scan(void **state) {
-    (void)state;
+TEST(test_watchers_share_a_scan) {
     enum { WATCHERS = 20 };
     struct watch *watches[WATCHERS];
     uint64_t times[WATCHERS];
@@ -294,8 +285,7 @@ static void test_watchers_share_a_scan(void **state) {
 }
 
 // Regression: scans ran in order of arrival.
-static void test_a_one_key_watch_overtakes_a_large_scan(void **state) {
-    (void)state;
+TEST(test_a_one_key_watch_overtakes_a_large_scan) {
     const uint64_t after = write_filler();
     (void)put_for(KEY("h"), "1", 10);
     restart();
@@ -306,8 +296,7 @@ static void test_a_one_key_watch_overtakes_a_large_scan(void **state) {
     assert_true(mark_count("changes.visit") < FILLER_KEYS);
 }
 
-static void test_watchers_far_behind_do_not_starve_a_recent_one(void **state) {
-    (void)state;
+TEST(test_watchers_far_behind_do_not_starve_a_recent_one) {
     const uint64_t after = write_old_filler();
     (void)put(KEY("c"), "1");
     restart();
@@ -336,24 +325,21 @@ static void expect_a_catch_up_without_an_index(void) {
     }
 }
 
-static void test_nothing_is_stored_before_the_upgrade(void **state) {
-    (void)state;
+TEST(test_nothing_is_stored_before_the_upgrade) {
     for (uint32_t i = 0; i < WORLD_NODES; i++) {
         world->nodes[i].env.cluster_version = &BEFORE_UPGRADE;
     }
     expect_a_catch_up_without_an_index();
 }
 
-static void test_a_full_disk_starts_no_index(void **state) {
-    (void)state;
+TEST(test_a_full_disk_starts_no_index) {
     for (uint32_t i = 0; i < WORLD_REPLICAS; i++) {
         apply_sweep_set_full(world->nodes[i].apply, true);
     }
     expect_a_catch_up_without_an_index();
 }
 
-static void test_a_watch_of_one_key_starts_no_index(void **state) {
-    (void)state;
+TEST(test_a_watch_of_one_key_starts_no_index) {
     open_range(1, 0, KEY("h"), KEY("h\0"));
     (void)put_for(KEY("h"), "1", 10);
     assert_string_equal(within(300), "1~1");
@@ -361,8 +347,7 @@ static void test_a_watch_of_one_key_starts_no_index(void **state) {
 }
 
 // Regression: a standby, or a key with many versions, indexed the whole shard.
-static void test_a_watch_of_one_busy_key_scans_no_other(void **state) {
-    (void)state;
+TEST(test_a_watch_of_one_busy_key_scans_no_other) {
     const uint64_t after = write_filler();
     for (size_t i = 0; i < 50; i++) {
         (void)put_for(KEY("h"), LETTERS + i, 1000);
@@ -376,8 +361,7 @@ static void test_a_watch_of_one_busy_key_scans_no_other(void **state) {
     }
 }
 
-static void test_a_failed_backfill_leaves_the_feed_to_another_replica(void **state) {
-    (void)state;
+TEST(test_a_failed_backfill_leaves_the_feed_to_another_replica) {
     const uint64_t last = write_filler();
     const struct hlc_ts at = {put(KEY("z"), "other shard")};
     const struct hlc_ts damaged = {put(KEY("h"), "1")};
@@ -394,8 +378,7 @@ static void test_a_failed_backfill_leaves_the_feed_to_another_replica(void **sta
 
 // --- The bounds of the index ---
 
-static void test_the_index_follows_the_gc_threshold(void **state) {
-    (void)state;
+TEST(test_the_index_follows_the_gc_threshold) {
     restart_with_short_periods();
     open_at(1, 0);
     assert_string_equal(within(10), "");
@@ -415,8 +398,7 @@ static void test_the_index_follows_the_gc_threshold(void **state) {
     expect_no_scan();
 }
 
-static void test_the_index_ends_when_no_watcher_can_resume(void **state) {
-    (void)state;
+TEST(test_the_index_ends_when_no_watcher_can_resume) {
     open_at(1, 0);
     assert_string_equal(within(10), "");
     watch_close(watch);
@@ -437,8 +419,7 @@ static void test_the_index_ends_when_no_watcher_can_resume(void **state) {
     assert_int_equal(entry_count(1), 0);
 }
 
-static void test_an_expiry_beyond_the_horizon_is_indexed_in_time(void **state) {
-    (void)state;
+TEST(test_an_expiry_beyond_the_horizon_is_indexed_in_time) {
     (void)write_filler();
     restart_with_short_periods();
     open_expiring(1, 0);
@@ -454,8 +435,7 @@ static void test_an_expiry_beyond_the_horizon_is_indexed_in_time(void **state) {
 
 // --- Expiry times in a reader's own pages ---
 
-static void test_an_expiry_inside_the_page_of_its_write_is_not_skipped(void **state) {
-    (void)state;
+TEST(test_an_expiry_inside_the_page_of_its_write_is_not_skipped) {
     const struct world_part part = {1000, 1, world_node(world, 1)->hlc.last, KEY("e"),
                                     .value = SLICE_LITERAL("1")};
     struct world_call calls[2];
@@ -502,8 +482,7 @@ static void end_jobs(void) {
 }
 
 // Regression: the loop read the values, and stalled other keyspaces for seconds.
-static void test_values_that_miss_the_cache_are_read_by_jobs(void **state) {
-    (void)state;
+TEST(test_values_that_miss_the_cache_are_read_by_jobs) {
     open_at(1, 0);
     const uint64_t first = put(KEY("c"), "1");
     (void)put(KEY("c"), "2");
@@ -517,8 +496,7 @@ static void test_values_that_miss_the_cache_are_read_by_jobs(void **state) {
 }
 
 // Regression: a feed read one value at a time, and could not catch up with a faster writer.
-static void test_a_feed_that_misses_the_cache_prefetches(void **state) {
-    (void)state;
+TEST(test_a_feed_that_misses_the_cache_prefetches) {
     const uint64_t last = write_filler();
     world_run(world, 50);
     restart_with((struct changes_limits){1 << 20, 100, 1000, 30000000, 600000000});
@@ -539,8 +517,7 @@ static void test_a_feed_that_misses_the_cache_prefetches(void **state) {
     end_jobs();
 }
 
-static void test_scans_and_the_index_are_read_by_jobs(void **state) {
-    (void)state;
+TEST(test_scans_and_the_index_are_read_by_jobs) {
     const uint64_t after = write_filler();
     (void)put(KEY("c"), "1");
     restart();
@@ -557,8 +534,7 @@ static void test_scans_and_the_index_are_read_by_jobs(void **state) {
 }
 
 // The job saw the version, but a compaction could have dropped it first.
-static void test_a_page_from_below_a_new_gc_threshold_is_dropped(void **state) {
-    (void)state;
+TEST(test_a_page_from_below_a_new_gc_threshold_is_dropped) {
     const uint64_t first = put(KEY("c"), "1");
     const uint64_t second = put(KEY("c"), "2");
     (void)put(KEY("c"), "3");
@@ -574,8 +550,7 @@ static void test_a_page_from_below_a_new_gc_threshold_is_dropped(void **state) {
 }
 
 // Regression: a full window was freed in one turn.
-static void test_a_large_window_is_bounded_and_freed_by_a_job(void **state) {
-    (void)state;
+TEST(test_a_large_window_is_bounded_and_freed_by_a_job) {
     (void)write_filler();
     restart();
     use_jobs();
@@ -595,8 +570,7 @@ static void test_a_large_window_is_bounded_and_freed_by_a_job(void **state) {
 }
 
 // Regression: eight index reads could occupy all four reader threads.
-static void test_watches_leave_reader_threads_to_other_work(void **state) {
-    (void)state;
+TEST(test_watches_leave_reader_threads_to_other_work) {
     const uint64_t checkpoint = watch_and_leave();
     restart();
     use_jobs();
@@ -617,8 +591,7 @@ static void test_watches_leave_reader_threads_to_other_work(void **state) {
 }
 
 // Regression: one job read a whole bucket, however large.
-static void test_an_index_read_pauses_inside_a_bucket(void **state) {
-    (void)state;
+TEST(test_an_index_read_pauses_inside_a_bucket) {
     const uint64_t checkpoint = watch_and_leave();
     const uint64_t last = write_filler();
     restart();
@@ -644,8 +617,7 @@ static void test_an_index_read_pauses_inside_a_bucket(void **state) {
 }
 
 // Regression: the trim wrote the purged keys back, as tombstones.
-static void test_a_purge_cancels_a_running_trim(void **state) {
-    (void)state;
+TEST(test_a_purge_cancels_a_running_trim) {
     (void)watch_and_leave();
     world_run(world, 50);
     restart_with_short_periods();
@@ -695,8 +667,7 @@ static void request_page(uint64_t number, uint64_t after, struct slice end) {
 }
 
 // Regression: the gateway knew of a split before the replica, and got both halves in one feed.
-static void test_a_narrowed_feed_gets_no_page_of_its_old_range(void **state) {
-    (void)state;
+TEST(test_a_narrowed_feed_gets_no_page_of_its_old_range) {
     const uint64_t after = put(KEY("c"), "1") - 1;
     (void)put(KEY("h"), "2");
     world_run(world, 100);
@@ -709,65 +680,4 @@ static void test_a_narrowed_feed_gets_no_page_of_its_old_range(void **state) {
     world_run(world, 10);
     assert_string_equal(replied, "1");
     end_jobs();
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_a_resume_after_a_restart_reads_what_was_missed, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_failover_needs_no_scan, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_both_halves_of_a_split_keep_the_index, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_feed_leaves_a_replica_that_has_to_scan, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_first_watch_at_a_recent_commit_needs_no_scan, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_first_watch_into_the_past_scans_once, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_keys_with_one_expiry_time_are_read_in_few_passes,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_watchers_share_a_scan, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_one_key_watch_overtakes_a_large_scan, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_watchers_far_behind_do_not_starve_a_recent_one, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_nothing_is_stored_before_the_upgrade, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_full_disk_starts_no_index, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_watch_of_one_key_starts_no_index, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_failed_backfill_leaves_the_feed_to_another_replica,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_the_index_follows_the_gc_threshold, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_the_index_ends_when_no_watcher_can_resume, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_an_expiry_beyond_the_horizon_is_indexed_in_time, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_an_expiry_inside_the_page_of_its_write_is_not_skipped,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_values_that_miss_the_cache_are_read_by_jobs, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_feed_that_misses_the_cache_prefetches, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_scans_and_the_index_are_read_by_jobs, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_page_from_below_a_new_gc_threshold_is_dropped, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_large_window_is_bounded_and_freed_by_a_job, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_modest_range_does_not_pay_for_its_time_away, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_resume_steps_over_a_few_writes_of_other_ranges,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_resume_seeks_past_many_writes_of_other_ranges, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_watch_of_a_restored_keyspace_survives_a_pause, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_watch_of_one_busy_key_scans_no_other, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_watches_leave_reader_threads_to_other_work, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_an_index_read_pauses_inside_a_bucket, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_purge_cancels_a_running_trim, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_narrowed_feed_gets_no_page_of_its_old_range, setup,
-                                        teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }
