@@ -41,8 +41,8 @@ void node_core_config_defaults(struct node_core_config *config) {
     *config = (struct node_core_config){
         .boot = 1,
         .turn_steps = 8192,
-        .founded_version = CLUSTER_VERSION_1,
-        .cluster_version = CLUSTER_VERSION_1,
+        .founded_version = CLUSTER_VERSION_MIN,
+        .cluster_version = CLUSTER_VERSION_MIN,
         .spoken_version = CLUSTER_VERSION_MAX,
         .support_duration_ns = 700000000,
         .support_interval_ns = 100000000,
@@ -271,6 +271,11 @@ static void upkeep(void *ctx) {
     node_core__schedule(self, NODE_TASK_UPKEEP,
                         env_now(self->config.env) + self->config.gossip_interval_ns);
     node_core__skew_turn(self, true);
+    if (node_core_is_migrating(self)) {
+        raftlog_tick(self->config.log);
+        node_core__detours_check(self);
+        return;
+    }
     node_corruption_poll(self);
     (void)apply_collect(self->apply, NODE_COLLECT_MAX);
     raftlog_tick(self->config.log);
@@ -304,6 +309,16 @@ static void start_tasks(struct node_core *self) {
     }
 }
 
+void node_core__open_shards(struct node_core *self) {
+    apply_recover(self->apply);
+    self->host.opened_ns = env_now(self->config.env);
+    self->current = false;  // clients wait for the first epoch, as after a start
+    for (enum node_task task = 0; task < NODE_TASK_COUNT; task++) {
+        node_core__resume(self, task);
+    }
+    node_core__place_again(self);
+}
+
 enum status node_core_create(const struct node_core_config *config, struct node_core **out_core,
                              struct err *err) {
     ASSERT(config->self.id.v != 0);
@@ -332,7 +347,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     apply_set_jobs(self->apply, config->jobs);
     raftlog_set_jobs(config->log, config->jobs);
     apply_keep_remnants(self->apply, config->env);
-    apply_recover(self->apply);
+    if (!node_core_is_migrating(self)) { apply_recover(self->apply); }
     apply_begin_turn(self->apply, config->turn_steps);
     uint64_t incarnation = 0;
     enum status st = node_core__group_load(self, &incarnation, err);
@@ -427,8 +442,12 @@ static void take_catalog(struct node_core *self) {
     self->catalog_dirty = false;
     node_core__version_learn(self);
     node_core__take_removals(self);
-    node_core__place_replicas(self);
-    node_core__advance_merges(self);
+    const bool is_migrating = node_core_is_migrating(self);
+    if (!is_migrating) {
+        node_erase_check(self);
+        node_core__place_replicas(self);
+        node_core__advance_merges(self);
+    }
     if (node_core__may_regroup(self)) { node_core__group_peers(self); }
     node_core__skew_peers(self);
     node_core__operations_hurry(self);
@@ -437,7 +456,7 @@ static void take_catalog(struct node_core *self) {
     node_core__schedule(self, NODE_TASK_UPKEEP, soon);
     node_core__schedule(self, NODE_TASK_GOSSIP, soon);
     const struct catalog_node *me = catalog_node(self->catalog, self->config.self.id);
-    self->registered = me != NULL && is_described_by(&self->config.self, me) &&
+    self->registered = !is_migrating && me != NULL && is_described_by(&self->config.self, me) &&
                        (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_RECORDS ||
                         catalog_node_same_services(me, &self->config.self)) &&
                        (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_HOST_DOMAINS ||
@@ -454,8 +473,16 @@ static bool ignores(const struct node_core *self, struct node_id peer) {
     return node_core__rebuild_ignores(self, peer) || catalog_node_is_gone(self->catalog, peer);
 }
 
+// Raft messages and requests may be for the catalog. Those for a closed shard find no replica.
+static bool is_only_for_shards(enum peer_message_type type) {
+    return type == PEER_TAKE || type == PEER_EFFECTS || type == PEER_WATCH ||
+           type == PEER_CHANGES || type == PEER_HOMES || type == PEER_HOME_STATUS ||
+           type == PEER_ORPHAN;
+}
+
 static enum status deliver(struct node_core *self, struct node_id from, enum peer_message_type type,
                            struct bytes *owner, struct slice body) {
+    if (node_core_is_migrating(self) && is_only_for_shards(type)) { return STATUS_OK; }
     switch (type) {
     case PEER_SUPPORT_REQUEST:
     case PEER_SUPPORT_REPLY:
@@ -566,9 +593,11 @@ void node_core_turn(struct node_core *self) {
     for (uint32_t pass = 0; again; pass++) {
         participant_turn(self->participant);
         take_catalog(self);
-        node_core__seal_turn(self);
-        node_cleanup_turn(self);
-        node_core__homes_turn(self);
+        if (!node_core_is_migrating(self)) {
+            node_core__seal_turn(self);
+            node_cleanup_turn(self);
+            node_core__homes_turn(self);
+        }
         replica_table_turn(self->table);
         node_core__skew_complete(self);
         const bool woke = pass == 0 && wake_requests(self);
@@ -589,10 +618,12 @@ uint64_t node_core_support_wanted(struct node_core *self) {
 }
 
 bool node_core_flush_begin(struct node_core *self) {
-    apply_flush_begin(self->apply);
+    self->flush_covers_shards = !node_core_is_migrating(self);
+    if (self->flush_covers_shards) { apply_flush_begin(self->apply); }
     const bool saved = node_stored_catalog_save(self);
     const bool grants = node_grants_flush_begin(self);
-    const bool wanted = node_tombstones_flush_begin(self) || self->wants_flush;
+    const bool wanted =
+        (self->flush_covers_shards && node_tombstones_flush_begin(self)) || self->wants_flush;
     self->wants_flush = false;
     const bool begins = replica_table_flush_begin(self->table) || saved || grants || wanted;
     if (!begins) { apply_flush_done(self->apply, false); }
@@ -600,7 +631,8 @@ bool node_core_flush_begin(struct node_core *self) {
 }
 
 void node_core_flush_done(struct node_core *self, bool flushed) {
-    apply_flush_done(self->apply, flushed);
+    // It installs the compaction filters, which drop the garbage of the shards.
+    apply_flush_done(self->apply, flushed && self->flush_covers_shards);
     node_grants_flush_done(self, flushed);
     if (flushed) {
         replica_table_checkpoint(self->table);

@@ -145,6 +145,14 @@ void node_core_versions_kept(struct node_core *self, struct node_versions kept);
 
 // The cluster's version that this node goes by: known and durable.
 uint32_t node_core_cluster_version(const struct node_core *self);
+// True while that version is below CLUSTER_VERSION_MIN. The node then opens only its replica of the
+// catalog, leaves its shards untouched, and keeps trying to raise the cluster to that version. The
+// shards open once node_core_versions_kept reports it. The caller must refuse clients until then.
+bool node_core_is_migrating(const struct node_core *self);
+// Lists the nodes that the migration is waiting for, and returns their number. With none, it is
+// waiting for the catalog's quorum, or is about to end.
+uint32_t node_core_migration_waits_for(const struct node_core *self,
+                                       struct node_id out[CATALOG_RAISE_NODES_MAX]);
 
 uint64_t node_core_deadline_ns(const struct node_core *self);
 void node_core_on_time(struct node_core *self);
@@ -163,7 +171,6 @@ struct router *node_core_router(struct node_core *self);
 struct participant *node_core_participant(struct node_core *self);
 // Where clients' requests go.
 struct gateway *node_core_gateway(struct node_core *self);
-// From cluster version 4 on.
 struct subscriptions *node_core_subscriptions(struct node_core *self);
 struct watches *node_core_watches(struct node_core *self);
 struct homes *node_core_homes(struct node_core *self);
@@ -260,7 +267,8 @@ struct node_upgrade_node {
 };
 
 // Raises the cluster's version to the newest that this program speaks: asks all nodes of the
-// catalogue, has them prepare, and proposes the command.
+// catalogue, has them prepare, and proposes the command. A migrating node raises it only to
+// CLUSTER_VERSION_MIN, and suspends its own attempts for the call.
 struct node_upgrade_call {
     const uint32_t *without;  // ids of nodes that are gone for good and are not asked
     uint32_t without_count;

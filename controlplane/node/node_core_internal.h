@@ -53,6 +53,15 @@ struct node_seal {
     uint32_t in_flight;
 };
 
+// The node's own attempts to raise the cluster to CLUSTER_VERSION_MIN.
+struct node_migration {
+    struct node_upgrade_call call;
+    uint64_t due_ns;      // of the next attempt
+    uint64_t overdue_ns;  // from then on, a node that has not answered counts as missing
+    uint32_t missing_count;
+    struct node_id missing[CATALOG_RAISE_NODES_MAX];
+};
+
 // Background work. Each task runs once at startup, and then whenever it has been scheduled.
 enum node_task {
     NODE_TASK_UPKEEP,
@@ -77,6 +86,8 @@ struct node_core {
     struct node_upgrade_call *upgrade;  // under way here, or NULL
     struct router_call upgrade_call;
     struct buf upgrade_payload;
+    struct node_migration migration;
+    bool flush_covers_shards;  // the latest flush began after the migration
     struct hlc_time time;
     struct node_clock_mark mark;
     struct support support;
@@ -183,6 +194,9 @@ static inline void node_core__schedule(struct node_core *self, enum node_task ta
 static inline void node_core__resume(struct node_core *self, enum node_task task) {
     if (!heap_has(&self->tasks[task].node)) { node_core__schedule(self, task, TIMER_AT_ONCE); }
 }
+
+// node_core.c: does what a start does for the stored shards. The next turn opens their replicas.
+void node_core__open_shards(struct node_core *self);
 
 // node_catalog_group.c
 // Tells whether the cluster may be of a version in which the catalogue's group changes.

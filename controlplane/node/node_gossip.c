@@ -15,7 +15,7 @@
 // A starting node waits for the leader's epoch, so that a client that it serves can notice if these
 // commits are undone later.
 static bool awaits_epoch(const struct node_core *self) {
-    return !self->current && env_now(self->config.env) - self->started_ns < CURRENT_WAIT_NS &&
+    return !self->current && env_now(self->config.env) - self->host.opened_ns < CURRENT_WAIT_NS &&
            node_core__term_without_epoch(self) != 0;
 }
 
@@ -152,7 +152,7 @@ bool node_core_was_confirmed(struct node_core *self) {
 
 bool node_core_is_current(struct node_core *self) {
     if (self->current) { return true; }
-    bool waited = env_now(self->config.env) - self->started_ns >= CURRENT_WAIT_NS;
+    bool waited = env_now(self->config.env) - self->host.opened_ns >= CURRENT_WAIT_NS;
     self->current = waited || (node_core_is_confirmed_current(self) && !awaits_epoch(self));
     return self->current;
 }

@@ -18,6 +18,7 @@ void node_core__host_init(struct node_core *self) {
         .data = self->config.data,
         .log = self->config.log,
         .started_ns = self->started_ns,
+        .opened_ns = self->started_ns,
         .env = &self->env,
         .support = &self->support,
         .hlc = &self->hlc,

@@ -124,7 +124,7 @@ void node_core__members_on_time(void *ctx) {
     const uint64_t now_ns = env_now(self->config.env);
     if (self->watch_count == 0) { return; }
     node_core__schedule(self, NODE_TASK_MEMBERS, now_ns + WATCH_INTERVAL_NS);
-    if (node_core_is_rebuilding(self)) { return; }
+    if (node_core_is_rebuilding(self) || node_core_is_migrating(self)) { return; }
     for (uint32_t i = 0; i < self->watch_count;) {
         struct node_watch watch = self->watches[i];
         if (!is_watchable(self, watch.shard)) {

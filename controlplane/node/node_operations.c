@@ -51,7 +51,7 @@ struct node_operations {
 };
 
 static bool is_running(const struct node_core *core) {
-    return core->config.operates && env_has_version(core->config.env, CLUSTER_VERSION_PLACEMENT);
+    return core->config.operates && !node_core_is_migrating(core);
 }
 
 static struct node_id leader_of(void *ctx, struct shard_id shard, uint64_t *out_term) {

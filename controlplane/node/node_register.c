@@ -24,7 +24,7 @@ static void register_done(struct router_call *call, const struct router_result *
 void node_core__register_on_time(void *ctx) {
     struct node_core *self = ctx;
     const uint64_t now_ns = env_now(self->config.env);
-    if (self->registered || self->registering) { return; }
+    if (self->registered || self->registering || node_core_is_migrating(self)) { return; }
     struct catalog_register_node command = {.node = self->config.self};
     if (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_RECORDS) {
         memset(command.node.services, 0, sizeof(command.node.services));

@@ -326,6 +326,7 @@ static bool may_replace_donor(const struct node_core *self, const struct shard_d
 const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shard,
                                                  uint64_t incarnation) {
     struct node_core *self = ctx;
+    if (node_core_is_migrating(self) && !shard_id_equal(shard, SHARD_CATALOG)) { return NULL; }
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
     // If no survivor has the union, the right shard must come from the node that still has it.
     if (at == NULL && replica_table_is_stuck_on(self->table, shard)) {
@@ -356,5 +357,4 @@ void node_core__take_removals(struct node_core *self) {
         replica_table_remove_peer(self->table, node);
         hlc_skew_remove_peer(&self->skew, node.v);
     }
-    node_erase_check(self);
 }

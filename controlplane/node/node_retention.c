@@ -299,8 +299,7 @@ void node_core__retain_on_time(void *ctx) {
     node_core__schedule(self, NODE_TASK_RETAIN, now_ns + CHECK_NS);
     node_core__skew_turn(self, true);  // after a pause, the last check of the clock is stale
     const uint64_t wall_us = node_core_wall_us(self);
-    const uint32_t gate = self->time.confirmed ? CLUSTER_VERSION_RETENTION : CLUSTER_VERSION_HOMES;
-    if (!env_has_version(self->config.env, gate) || !node_core_may_coordinate(self, why) ||
+    if (node_core_is_migrating(self) || !node_core_may_coordinate(self, why) ||
         !node_core_is_current(self)) {
         return;
     }

@@ -17,14 +17,20 @@
 //
 // A node goes by the version of the catalogue from when that is durable here: after a restart its
 // copy of the catalogue may be old or empty.
+//
+// Below CLUSTER_VERSION_MIN, every node runs these steps by itself until one of them succeeds.
 
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
+
+#include <string.h>
 
 #define ASK_INTERVAL_NS UINT64_C(50000000)
 #define ASK_NS          UINT64_C(2000000000)
 #define PREPARE_NS      UINT64_C(10000000000)
 #define RAISE_NS        UINT64_C(10000000000)
+#define RETRY_NS        UINT64_C(200000000)
+#define OVERDUE_NS      UINT64_C(500000000)
 
 static uint32_t larger(uint32_t a, uint32_t b) {
     return a > b ? a : b;
@@ -58,12 +64,17 @@ void node_core_versions_kept(struct node_core *self, struct node_versions kept) 
     self->versions_kept = kept;
     // What the catalog asked for may have been skipped under the old version.
     self->catalog_dirty |= kept.known > self->cluster_version;
+    const bool was_migrating = node_core_is_migrating(self);
     self->cluster_version = kept.known;
-    node_core__resume(self, NODE_TASK_OPERATIONS);
+    if (was_migrating && !node_core_is_migrating(self)) { node_core__open_shards(self); }
 }
 
 uint32_t node_core_cluster_version(const struct node_core *self) {
     return self->cluster_version;
+}
+
+bool node_core_is_migrating(const struct node_core *self) {
+    return self->cluster_version < CLUSTER_VERSION_MIN;
 }
 
 // --- Asking and answering
@@ -118,7 +129,19 @@ enum status node_core__on_version(struct node_core *self, struct node_id from, s
 static void finish(struct node_core *self, enum status status, struct slice text) {
     struct node_upgrade_call *call = self->upgrade;
     self->upgrade = NULL;
-    call->done(call, status, text);
+    if (node_core_is_migrating(self)) {
+        self->migration.due_ns = env_now(self->config.env) + RETRY_NS;
+        node_core__schedule(self, NODE_TASK_VERSION, self->migration.due_ns);
+    }
+    if (call != &self->migration.call) { call->done(call, status, text); }
+}
+
+static void stop_own_attempt(struct node_core *self) {
+    if (self->upgrade != &self->migration.call) { return; }
+    if (self->upgrade->step == NODE_UPGRADE_RAISE) {
+        router_cancel(self->router, &self->upgrade_call);
+    }
+    self->upgrade = NULL;
 }
 
 static void add_node(struct node_upgrade_call *call, struct node_id id) {
@@ -147,8 +170,11 @@ static void add_nodes(const struct node_core *self, struct node_upgrade_call *ca
 }
 
 enum status node_core_upgrade(struct node_core *self, struct node_upgrade_call *call) {
+    stop_own_attempt(self);
     if (self->upgrade != NULL) { return STATUS_FAILED_PRECONDITION; }
-    call->version = self->config.spoken_version;
+    call->version =
+        node_core_is_migrating(self) ? CLUSTER_VERSION_MIN : self->config.spoken_version;
+    self->migration.overdue_ns = env_now(self->config.env) + OVERDUE_NS;
     call->step = NODE_UPGRADE_ASK;
     call->node_count = 0;
     call->deadline_ns = env_now(self->config.env) + ASK_NS;
@@ -207,13 +233,50 @@ static bool ask_nodes(struct node_core *self, struct node_upgrade_call *call) {
     return missing == 0;
 }
 
+// Each attempt asks all nodes again, so the list changes only once they have had time to answer.
+static void note_missing(struct node_core *self, const struct node_upgrade_call *call) {
+    struct node_migration *migration = &self->migration;
+    migration->missing_count = 0;
+    for (uint32_t i = 0; i < call->node_count; i++) {
+        if (call->nodes[i].lacks) {
+            migration->missing[migration->missing_count++] = call->nodes[i].id;
+        }
+    }
+}
+
+uint32_t node_core_migration_waits_for(const struct node_core *self,
+                                       struct node_id out[CATALOG_RAISE_NODES_MAX]) {
+    const uint32_t count =
+        self->versions_wanted.known < CLUSTER_VERSION_MIN ? self->migration.missing_count : 0;
+    memcpy(out, self->migration.missing, count * sizeof(*out));
+    return count;
+}
+
+static void migrate(struct node_core *self, uint64_t now_ns) {
+    if (self->versions_wanted.known >= CLUSTER_VERSION_MIN) {
+        stop_own_attempt(self);
+        return;
+    }
+    if (self->upgrade != NULL) { return; }
+    if (node_core_is_rebuilding(self)) { self->migration.due_ns = now_ns + RETRY_NS; }
+    if (now_ns < self->migration.due_ns) {
+        node_core__schedule(self, NODE_TASK_VERSION, self->migration.due_ns);
+        return;
+    }
+    const enum status st = node_core_upgrade(self, &self->migration.call);
+    ASSERT(st == STATUS_OK);
+}
+
 void node_core__version_on_time(void *ctx) {
     struct node_core *self = ctx;
     const uint64_t now_ns = env_now(self->config.env);
+    migrate(self, now_ns);
     struct node_upgrade_call *call = self->upgrade;
     if (call == NULL || call->step == NODE_UPGRADE_RAISE) { return; }
     node_core__schedule(self, NODE_TASK_VERSION, now_ns + ASK_INTERVAL_NS);
-    if (ask_nodes(self, call)) {
+    const bool are_ready = ask_nodes(self, call);
+    if (are_ready || now_ns >= self->migration.overdue_ns) { note_missing(self, call); }
+    if (are_ready) {
         if (call->step == NODE_UPGRADE_PREPARE) {
             raise_version(self, now_ns);
             return;

@@ -30,6 +30,7 @@ struct node_host {
     struct raftlog *log;
 
     uint64_t started_ns;
+    uint64_t opened_ns;  // of the shards: later than the start if the node had to migrate
     struct catalog *catalog;
     struct replica_table *table;
     struct apply *apply;

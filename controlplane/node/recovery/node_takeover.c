@@ -241,7 +241,7 @@ void node_core__infer_commits(struct node_core *self) {
     const struct node_host *host = node_host(self);
     const uint64_t now_ns = env_now(host->env);
     if (now_ns < host->recovery->infer_due_ns) { return; }
-    const bool again = now_ns - host->started_ns < INFER_PASSES * INFER_NS;
+    const bool again = now_ns - host->opened_ns < INFER_PASSES * INFER_NS;
     host->recovery->infer_due_ns = again ? now_ns + INFER_NS : UINT64_MAX;
     replica_table_each(host->table, infer_commit, self);
 }

@@ -77,3 +77,13 @@ lightcone_cc_test(
         "//tests/sim:fleet",
     ],
 )
+
+lightcone_cc_test(
+    name = "node_migration_test",
+    srcs = ["node_migration_test.c"],
+    deps = [
+        "//controlplane/node:node_core",
+        "//tests/sim:fleet",
+        "//tests/sim/disk",
+    ],
+)

@@ -114,11 +114,6 @@ static void stop_node(struct node *self) {
     self->core = NULL;
 }
 
-// A program of the first release knows nothing of this type.
-static bool is_understood(const struct world *world, const struct letter *letter) {
-    return letter->type != PEER_VERSION || world->nodes[letter->to].spoken > CLUSTER_VERSION_1;
-}
-
 static void turn(struct node *self) {
     struct node_versions wanted;
     node_core_on_time(self->core);
@@ -135,7 +130,7 @@ static void run(struct world *self, uint32_t steps) {
         for (uint32_t i = 0; i < count; i++) {
             const struct letter letter = self->letters[i];
             struct node_core *to = self->nodes[letter.to].core;
-            if (to != NULL && is_understood(self, &letter)) {
+            if (to != NULL) {
                 assert_int_equal(node_core_on_message(to, (struct node_id){letter.from + 1},
                                                       letter.type, letter.body,
                                                       bytes_slice(letter.body)),
@@ -158,8 +153,8 @@ static int setup(void **state) {
         struct node *node = &world.nodes[i];
         *node = (struct node){.world = &world,
                               .position = i,
-                              .spoken = CLUSTER_VERSION_2,
-                              .versions = {CLUSTER_VERSION_1, CLUSTER_VERSION_1},
+                              .spoken = CLUSTER_VERSION_MAX,
+                              .versions = {CLUSTER_VERSION_MIN, CLUSTER_VERSION_MIN},
                               .random = i + 1};
         node->env = (struct env){node, env_clock, env_wall, env_bits, env_post, NULL, NULL, NULL};
         node->log_engine = sim_engine_create(&(struct sim_engine_options){0, false});
@@ -211,7 +206,7 @@ static void expect_versions(const struct world *self, uint32_t needed, uint32_t 
 static void test_node_upgrade_names_an_old_program(void **state) {
     struct world *self = *state;
     stop_node(&self->nodes[2]);
-    self->nodes[2].spoken = CLUSTER_VERSION_1;
+    self->nodes[2].spoken = CLUSTER_VERSION_MIN;
     start(&self->nodes[2]);
     upgrade(self, 0);
     run(self, 3 * SECOND_STEPS);
@@ -220,7 +215,7 @@ static void test_node_upgrade_names_an_old_program(void **state) {
     for (uint32_t i = 0; i < NODES; i++) {
         assert_int_equal(self->upgrade.nodes[i].lacks, i == 2);
     }
-    expect_versions(self, CLUSTER_VERSION_1, CLUSTER_VERSION_1);
+    expect_versions(self, CLUSTER_VERSION_MIN, CLUSTER_VERSION_MIN);
 }
 
 // Goal: the version rises only when each node has durably ruled out its old program, and all go
@@ -231,17 +226,17 @@ static void test_node_upgrade_waits_for_every_disk(void **state) {
     upgrade(self, 0);
     run(self, 3 * SECOND_STEPS);
     assert_false(self->ended);
-    assert_int_equal(self->nodes[0].versions.needed, CLUSTER_VERSION_2);
+    assert_int_equal(self->nodes[0].versions.needed, CLUSTER_VERSION_MAX);
     for (uint32_t i = 0; i < NODES; i++) {
         assert_int_equal(catalog_cluster_version(node_core_catalog(self->nodes[i].core)),
-                         CLUSTER_VERSION_1);
-        assert_int_equal(node_core_cluster_version(self->nodes[i].core), CLUSTER_VERSION_1);
+                         CLUSTER_VERSION_MIN);
+        assert_int_equal(node_core_cluster_version(self->nodes[i].core), CLUSTER_VERSION_MIN);
     }
     self->nodes[1].disk_hangs = false;
     run(self, SECOND_STEPS);
     assert_true(self->ended);
     assert_int_equal(self->status, STATUS_OK);
-    expect_versions(self, CLUSTER_VERSION_2, CLUSTER_VERSION_2);
+    expect_versions(self, CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX);
 }
 
 static bool all_hold_the_catalog(const struct node *self) {
@@ -257,11 +252,11 @@ static void test_node_holds_a_raised_version_once_it_is_durable(void **state) {
     upgrade(self, 0);
     while (!self->ended) {
         run(self, 1);
-        slow->disk_hangs = slow->versions.needed == CLUSTER_VERSION_2;
+        slow->disk_hangs = slow->versions.needed == CLUSTER_VERSION_MAX;
     }
     run(self, 2 * SECOND_STEPS);
-    assert_int_equal(catalog_cluster_version(node_core_catalog(slow->core)), CLUSTER_VERSION_2);
-    assert_int_equal(node_core_cluster_version(slow->core), CLUSTER_VERSION_1);
+    assert_int_equal(catalog_cluster_version(node_core_catalog(slow->core)), CLUSTER_VERSION_MAX);
+    assert_int_equal(node_core_cluster_version(slow->core), CLUSTER_VERSION_MIN);
     for (uint32_t i = 0; i < NODES; i++) {
         assert_false(all_hold_the_catalog(&self->nodes[i]));
     }
@@ -278,10 +273,10 @@ static void test_node_version_is_kept_over_a_restart(void **state) {
     struct world *self = *state;
     upgrade(self, 1);
     run(self, SECOND_STEPS);
-    expect_versions(self, CLUSTER_VERSION_2, CLUSTER_VERSION_2);
+    expect_versions(self, CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX);
     stop_node(&self->nodes[2]);
     start(&self->nodes[2]);
-    assert_int_equal(node_core_cluster_version(self->nodes[2].core), CLUSTER_VERSION_2);
+    assert_int_equal(node_core_cluster_version(self->nodes[2].core), CLUSTER_VERSION_MAX);
 }
 
 // Goal: nobody waits for ever when the node that was asked goes away.
