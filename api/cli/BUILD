@@ -1,60 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_binary", "lightcone_cc_library")
-load("//deploy/bazel:moved.bzl", "moved_header", "moved_headers")
-
-# Released header paths.
-MOVED = moved_headers([
-    "api/cli/backup/live/backup_live.h",
-    "api/cli/backup/restore/backup_restore.h",
-    "api/cli/base/args.h",
-    "api/cli/base/interrupt.h",
-    "api/cli/base/json_text.h",
-    "api/cli/base/moment.h",
-    "api/cli/base/progress.h",
-    "api/cli/base/suggest.h",
-    "api/cli/base/table.h",
-    "api/cli/base/text.h",
-    "api/cli/bulk/batch.h",
-    "api/cli/bulk/bulk.h",
-    "api/cli/bulk/pipeline.h",
-    "api/cli/dev/dev_cluster.h",
-    "api/cli/dev/dev_config.h",
-    "api/cli/dev/dev_ports.h",
-    "api/cli/dev/dev_process.h",
-    "api/cli/dev/dev_relay.h",
-    "api/cli/formats/csv.h",
-    "api/cli/formats/digest.h",
-    "api/cli/formats/input.h",
-    "api/cli/formats/journal.h",
-    "api/cli/formats/keyset.h",
-    "api/cli/formats/lines.h",
-    "api/cli/formats/output.h",
-    "api/cli/formats/rows.h",
-    "api/cli/formats/rows_file.h",
-    "api/cli/formats/sample.h",
-    "api/cli/formats/secrets.h",
-    "api/cli/session/admin_json.h",
-    "api/cli/session/lifetime.h",
-    "api/cli/session/operation.h",
-    "api/cli/session/range.h",
-    "api/cli/session/read_options.h",
-    "api/cli/session/retain.h",
-    "api/cli/session/session.h",
-    "api/cli/session/shard_order.h",
-    "api/cli/sink/sink.h",
-]) + [moved_header(
-    name,
-    [path],
-) for name, path in {
-    "backup_folder.h": "api/cli/backup/format/backup_format.h",
-    "backup_manifest.h": "api/cli/backup/format/backup_format.h",
-    "backup_object.h": "api/cli/backup/format/backup_format.h",
-    "backup_rows.h": "api/cli/backup/format/backup_format.h",
-    "cli.h": "api/cli/dispatch.h",
-    "dev_region.h": "api/cli/dev/dev_relay.h",
-    "lock_child.h": "api/cli/lock/lock.h",
-    "lock_hold.h": "api/cli/lock/lock.h",
-}.items()]
 
 # The commands, help and the shell.
 lightcone_cc_library(
@@ -63,7 +8,7 @@ lightcone_cc_library(
         ["*.c"],
         exclude = ["main.c"],
     ),
-    hdrs = glob(["*.h"]) + MOVED,
+    hdrs = glob(["*.h"]),
     visibility = ["//visibility:public"],
     deps = [
         "//api/cli/access",

@@ -1,43 +1,6 @@
 load("//deploy/bazel:defs.bzl", "lightcone_cc_binary", "lightcone_cc_library")
-load("//deploy/bazel:moved.bzl", "moved_header", "moved_headers")
 
 package(default_visibility = ["//visibility:public"])
-
-# Released labels and header paths of //controlplane/node.
-lightcone_cc_library(
-    name = "node_core",
-    hdrs = moved_headers([
-        "controlplane/node/node_clock.h",
-        "controlplane/node/node_core.h",
-        "controlplane/node/node_operations.h",
-        "controlplane/node/node_skew.h",
-        "controlplane/node/node_split.h",
-    ]) + [moved_header(
-        name,
-        [
-            "controlplane/node/node_core.h",
-            path,
-        ],
-    ) for name, path in {
-        "node_backlog.h": "controlplane/node/health/node_health.h",
-        "node_health.h": "controlplane/node/health/node_health.h",
-        "node_ready.h": "controlplane/node/health/node_health.h",
-        "node_recover.h": "controlplane/node/recovery/node_recovery.h",
-        "node_survey.h": "controlplane/node/health/node_health.h",
-    }.items()],
-    visibility = ["//visibility:public"],
-    deps = [
-        ":node_watchdog",
-        "//controlplane/node:node_core",
-    ],
-)
-
-lightcone_cc_library(
-    name = "node_watchdog",
-    hdrs = moved_headers(["controlplane/node/node_watchdog.h"]),
-    visibility = ["//visibility:public"],
-    deps = ["//controlplane/node:node_watchdog"],
-)
 
 # Judges how much room is left on the disks.
 lightcone_cc_library(
@@ -125,13 +88,13 @@ lightcone_cc_library(
         ":identity",
         ":join",
         ":node_address",
-        ":node_core",
         ":node_mark",
         ":node_origin",
         ":node_room",
         "//api/proto:job",
         "//api/proto:lightcone",
         "//controlplane/catalog",
+        "//controlplane/node:node_core",
         "//dataplane/base",
         "//dataplane/base:memory_shares",
         "//dataplane/loop",
