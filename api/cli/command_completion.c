@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // `completion bash`: a script with the table of commands written out as words. It asks no cluster,
 // so that the tab key never waits for a network.
-#include "api/cli/base/text.h"
 #include "api/cli/outline.h"
+#include "api/toolkit/base/text.h"
 
 static void add_options(struct buf *out, const struct args_table *table) {
     for (uint32_t i = 0; i < table->count; i++) {

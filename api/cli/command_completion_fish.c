@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // `completion fish`: one `complete` for each word and option, under the condition that the line has
 // come to its command.
-#include "api/cli/base/text.h"
 #include "api/cli/outline.h"
+#include "api/toolkit/base/text.h"
 
 // Ends a `complete` with its description.
 static void add_description(struct buf *out, const char *text) {

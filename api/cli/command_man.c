@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `man`: the table of commands as manual pages, lightcone(1) and one page for each noun.
-#include "api/cli/base/text.h"
 #include "api/cli/outline.h"
+#include "api/toolkit/base/text.h"
 #include "dataplane/base/release.h"
 
 #include <errno.h>

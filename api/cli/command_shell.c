@@ -3,18 +3,18 @@
 // program's name in front. Outside of begin and commit each statement is a transaction of its own,
 // tried again by itself; inside, what was read may have been used by the person, so a conflict
 // is reported and not tried again.
-#include "api/cli/base/key.h"
-#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/dispatch.h"
-#include "api/cli/formats/lines.h"
-#include "api/cli/line_editor.h"
-#include "api/cli/session/home.h"
-#include "api/cli/session/lifetime.h"
-#include "api/cli/session/session.h"
-#include "api/cli/statement.h"
-#include "api/cli/write.h"
+#include "api/cli/kv/write.h"
+#include "api/cli/shell/line_editor.h"
+#include "api/cli/shell/statement.h"
 #include "api/client/stale.h"
+#include "api/toolkit/base/key.h"
+#include "api/toolkit/base/text.h"
+#include "api/toolkit/formats/lines.h"
+#include "api/toolkit/session/home.h"
+#include "api/toolkit/session/lifetime.h"
+#include "api/toolkit/session/session.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>

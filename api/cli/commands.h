@@ -7,7 +7,7 @@
 // See:        api/cli/README.md "Adding a command"; tests/unit/api/cli/commands_test.c
 #pragma once
 
-#include "api/cli/base/cli.h"
+#include "api/toolkit/base/cli.h"
 
 enum {
     COMMANDS_GLOBAL_ADDRESS,

@@ -5,12 +5,12 @@
 // global meaning is still to be had in front.
 #include "api/cli/dispatch.h"
 
-#include "api/cli/base/arena.h"
-#include "api/cli/base/suggest.h"
 #include "api/cli/commands.h"
 #include "api/cli/help.h"
-#include "api/cli/session/session.h"
 #include "api/client/lightcone_warning.h"
+#include "api/toolkit/base/arena.h"
+#include "api/toolkit/base/suggest.h"
+#include "api/toolkit/session/session.h"
 #include "dataplane/base/assert.h"
 
 #include <inttypes.h>

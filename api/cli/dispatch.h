@@ -6,7 +6,7 @@
 // See:        api/cli/README.md; tests/unit/api/cli/cli_test.c
 #pragma once
 
-#include "api/cli/base/cli.h"
+#include "api/toolkit/base/cli.h"
 
 // Parses, runs, reports. argv[0] is the program.
 enum cli_exit cli_run(struct cli *cli, int argc, char **argv);

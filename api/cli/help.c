@@ -3,8 +3,8 @@
 // table.
 #include "api/cli/help.h"
 
-#include "api/cli/base/text.h"
 #include "api/cli/outline.h"
+#include "api/toolkit/base/text.h"
 
 #include <string.h>
 

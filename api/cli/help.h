@@ -6,7 +6,7 @@
 // See:        api/cli/commands.h; tests/unit/api/cli/commands_test.c
 #pragma once
 
-#include "api/cli/base/cli.h"
+#include "api/toolkit/base/cli.h"
 
 void help_overview(struct cli *cli, FILE *out);
 void help_noun(struct cli *cli, const char *noun, FILE *out);

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The streams and the terminal; everything else is cli_run.
-#include "api/cli/base/cli.h"
-#include "api/cli/base/runner.h"
 #include "api/cli/dispatch.h"
 #include "api/daemon/process.h"
+#include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/runner.h"
 
 #include <stdlib.h>
 #include <string.h>

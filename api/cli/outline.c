@@ -2,7 +2,7 @@
 // The table lists commands; a shell asks which word may come next.
 #include "api/cli/outline.h"
 
-#include "api/cli/base/text.h"
+#include "api/toolkit/base/text.h"
 
 #include <string.h>
 

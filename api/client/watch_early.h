@@ -4,7 +4,7 @@
 //             resolved, the watch fails with ABORTED_RETRY, and the caller must discard them.
 // Ownership:  as for other watches.
 // Thread:     as for other watches.
-// See:        api/cli/ledger/README.md; tests/cluster/ledger/ledger_test.py
+// See:        api/tools/ledger/README.md; tests/cluster/ledger/ledger_test.py
 #pragma once
 
 #include "api/client/lightcone_stream.h"

@@ -3,7 +3,7 @@
 // Invariants: a spec that passes the check names no secret, and no file outside the runner's
 //             secrets directory other than its destination.
 // Thread:     any.
-// See:        api/cli/job/README.md; tests/cluster/jobs/job_commands_test.py
+// See:        api/tools/job/README.md; tests/cluster/jobs/job_commands_test.py
 #pragma once
 
 #include "api/proto/lightcone.pb-c.h"

@@ -2,7 +2,7 @@
 // job_fields.h - the optional fields of JobSpec. The node's checks, the options of `job create`,
 //                the job's command line and its JSON all come from this list.
 // Invariants: the JSON has this order, so append only.
-// See:        api/cli/job/README.md; tests/unit/api/cli/commands_test.c
+// See:        api/tools/job/README.md; tests/unit/api/cli/commands_test.c
 #pragma once
 
 // X(field, option, type, kinds, help, further members of struct proto_job_field)

@@ -47,8 +47,8 @@ lightcone_cc_library(
         "//api/proto:errors",
         "//api/proto:wire",
         "//controlplane/catalog:epoch_list",
-        "//dataplane/base",
         "//dataplane/base:fair_pool",
+        "//dataplane/base",
         "//dataplane/loop",
         "//dataplane/obs",
         "//dataplane/tls",
@@ -65,7 +65,7 @@ lightcone_cc_library(
     name = "outbound",
     srcs = ["outbound.c"],
     hdrs = ["outbound.h"],
-    visibility = ["//api/cli/etcd:__pkg__"],
+    visibility = ["//api/tools/etcd:__pkg__"],
     deps = [
         ":core_init",
         "//dataplane/base",

@@ -3,7 +3,7 @@
 // Invariants: it has at most one call, which sends one request. Nothing is retried here.
 // Ownership:  arguments are borrowed. The caller frees responses with rpc_outbound_free.
 // Thread:     one; calls block.
-// See:        api/cli/etcd/etcd_source.c; tests/cluster/etcd/import_test.py
+// See:        api/tools/etcd/etcd_source.c; tests/cluster/etcd/import_test.py
 #pragma once
 
 #include "dataplane/base/err.h"

@@ -5,7 +5,7 @@
 //             job is bound to the keyspace that its spec names, and only a swap or REPLACE moves
 //             it.
 // Ownership:  as in catalog.h: pointers are valid until the next change.
-// See:        api/cli/job/README.md; tests/unit/controlplane/catalog/catalog_jobs_test.c
+// See:        api/tools/job/README.md; tests/unit/controlplane/catalog/catalog_jobs_test.c
 #pragma once
 
 #include "controlplane/catalog/catalog.h"

@@ -2,7 +2,7 @@
 // shard_keyspace.h - the kinds of keyspaces, and their options.
 // Ownership:  values.
 // See:        dataplane/shard/shard_home.h; docs/how-to/quotas.md;
-//             api/cli/backup/staging/backup_staging.c; api/etcd/core/etcd_layout.h
+//             api/tools/backup/staging/backup_staging.c; api/etcd/core/etcd_layout.h
 #pragma once
 
 #include "dataplane/shard/shard.h"

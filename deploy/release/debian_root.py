@@ -24,7 +24,7 @@ class Package(NamedTuple):
 
 class DebianRoot:
     ROCKSDB = "librocksdb-dev"
-    # Loaded on demand; see api/cli/sink/sink_kafka.c.
+    # Loaded on demand; see api/tools/send/sink/sink_kafka.c.
     MODULES: tuple[str, ...] = ("ossl-modules/legacy.so", "sasl2/libgssapiv2.so")
 
     def __init__(self, path: Path, arch: str) -> None:

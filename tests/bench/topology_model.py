@@ -5,7 +5,7 @@ import dataclasses
 import itertools
 import math
 
-# Latitude and longitude, as in api/cli/dev/dev_region.c. Layouts use the regions in this order.
+# Latitude and longitude, as in api/toolkit/dev/dev_region.c. Layouts use the regions in this order.
 LOCATIONS = {
     "us-east": (39.04, -77.49),
     "us-west": (45.60, -121.18),

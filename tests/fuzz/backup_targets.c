@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a backup's store returns. Each input is read with and without a key.
-#include "api/cli/backup/format/backup_format.h"
-#include "api/cli/backup/store/s3_internal.h"
-#include "api/cli/base/text.h"
+#include "api/toolkit/base/text.h"
+#include "api/toolkit/store/s3_internal.h"
+#include "api/tools/backup/format/backup_format.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/codec/codec.h"
 #include "tests/fuzz/fuzz.h"

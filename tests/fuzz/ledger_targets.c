@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What an auditor receives. The owner of a ledger can sign anything, so inputs are also signed.
-#include "api/cli/ledger/ledger.h"
+#include "api/tools/ledger/ledger.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <ftw.h>

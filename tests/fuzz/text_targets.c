@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // What people write: the configuration, files that the command reads, statements, and single values
 // on a line. And the small files of a node, whose checksum is put right here.
-#include "api/cli/base/args.h"
-#include "api/cli/base/moment.h"
-#include "api/cli/base/text.h"
-#include "api/cli/formats/journal.h"
-#include "api/cli/formats/rows.h"
-#include "api/cli/formats/secrets.h"
-#include "api/cli/statement.h"
+#include "api/cli/shell/statement.h"
 #include "api/node/config.h"
 #include "api/node/identity.h"
 #include "api/node/node_mark.h"
+#include "api/toolkit/base/args.h"
+#include "api/toolkit/base/moment.h"
+#include "api/toolkit/base/text.h"
+#include "api/toolkit/formats/journal.h"
+#include "api/toolkit/formats/rows.h"
+#include "api/toolkit/formats/secrets.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/codec/codec.h"
 #include "dataplane/obs/log.h"

@@ -62,13 +62,13 @@ THIRD_PARTY = [
     ("grpc/", ["api/rpc", "api/client", "tests/bench", "tests/unit/api"]),
     ("jemalloc/", ["dataplane/base"]),
     ("openssl/", ["dataplane/tls", "dataplane/transport", "api", "tests"]),
-    ("microhttpd.h", ["api/http", "api/cli/diagnose/console", "api/etcd"]),
+    ("microhttpd.h", ["api/http", "api/tools/diagnose/console", "api/etcd"]),
     ("gnutls/", ["api/etcd"]),
-    ("curl/", ["api/cli/sink", "api/cli/backup/store", "tests"]),
-    ("librdkafka/", ["api/cli/sink", "tests"]),
-    ("zstd.h", ["api/cli/backup/format"]),
-    ("expat.h", ["api/cli/backup/store"]),
-    ("histedit.h", ["api/cli"]),
+    ("curl/", ["api/tools/send/sink", "api/toolkit/store", "tests"]),
+    ("librdkafka/", ["api/tools/send/sink", "tests"]),
+    ("zstd.h", ["api/tools/backup/format"]),
+    ("expat.h", ["api/toolkit/store"]),
+    ("histedit.h", ["api/cli/shell"]),
     ("popt.h", ["api/daemon", "tests"]),
     ("cmocka.h", ["tests"]),
 ]
@@ -98,7 +98,8 @@ ALLOCATION_HOME = "dataplane/base/mem.c"
 
 # The CLI has one way to call a node and one to wait. Backup storage talks to S3, not to nodes.
 CLI_PLUMBING = re.compile(r"\b(?:lc_admin\w*|lc_outbox_show|\w+_free_unpacked|(?:nano|u)?sleep)\s*\(|\bpoll\(NULL")
-CLI_PLUMBING_HOMES = ("api/cli/session/call.c", "api/cli/base/wait.c", "api/cli/backup/store/")
+CLI_PACKAGES = ("api/cli/", "api/tools/", "api/toolkit/")
+CLI_PLUMBING_HOMES = ("api/toolkit/session/call.c", "api/toolkit/base/wait.c", "api/toolkit/store/")
 
 # Version 1 is the baseline and gates no feature.
 NUMBERED_VERSION = re.compile(r"\bCLUSTER_VERSION_(?!1\b)\d|(?:_version\s*(?:<=?|>=?)|_(?:has|check)_version\([^,;]+,)\s*(?![01]\b)\d")
@@ -425,10 +426,10 @@ class Tidy:
             if name in ALLOCATION and source.path != ALLOCATION_HOME:
                 self.report(source.path, line, "allocation",
                             "%s: all memory comes from dataplane/base/mem.h" % name)
-        if source.path.startswith("api/cli/") and not source.path.startswith(CLI_PLUMBING_HOMES):
+        if source.path.startswith(CLI_PACKAGES) and not source.path.startswith(CLI_PLUMBING_HOMES):
             for match in CLI_PLUMBING.finditer(source.code):
                 self.report(source.path, source.line_of(match.start()), "cli-plumbing",
-                            "use api/cli/session/call.h and api/cli/base/wait.h")
+                            "use api/toolkit/session/call.h and api/toolkit/base/wait.h")
 
     def check_types(self, source):
         for match in re.finditer(r"\btypedef\b([^;{]*)([;{])", source.plain):

@@ -331,7 +331,7 @@ lightcone_cc_binary(
     ],
     deps = [
         ":world",
-        "//api/cli/diagnose/timeline",
+        "//api/tools/diagnose/timeline",
         "//dataplane/base",
         "//deploy/bazel/sys:popt",
     ],

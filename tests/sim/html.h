@@ -3,10 +3,10 @@
 // Invariants: the page's notes say what the recording omits.
 // Ownership:  arguments are borrowed; the caller owns returned JSON.
 // Thread:     any.
-// See:        api/cli/diagnose/timeline/README.md; tests/cluster/timeline/page_data_test.py
+// See:        api/tools/diagnose/timeline/README.md; tests/cluster/timeline/page_data_test.py
 #pragma once
 
-#include "api/cli/diagnose/timeline/timeline.h"
+#include "api/tools/diagnose/timeline/timeline.h"
 #include "tests/sim/recording.h"
 #include "tests/sim/runner.h"
 

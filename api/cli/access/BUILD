@@ -8,9 +8,9 @@ lightcone_cc_library(
     visibility = ["//api/cli:__subpackages__"],
     deps = [
         "//api/cli/access/cert",
-        "//api/cli/base",
-        "//api/cli/session",
         "//api/proto:lightcone",
+        "//api/toolkit/base",
+        "//api/toolkit/session",
         "//dataplane/base",
         "//dataplane/tls",
     ],

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/access/access_show.h"
 
-#include "api/cli/base/text.h"
-#include "api/cli/session/json_fields.h"
+#include "api/toolkit/base/text.h"
+#include "api/toolkit/session/json_fields.h"
 
 #include <inttypes.h>
 

@@ -6,8 +6,8 @@
 // See:        api/cli/README.md; tests/cluster/security/grant_test.py
 #pragma once
 
-#include "api/cli/base/cli.h"
 #include "api/proto/lightcone.pb-c.h"
+#include "api/toolkit/base/cli.h"
 
 // Returns "reader" and so on; NULL for no role, "unknown" for one of a later release.
 const char *access_show_role(Lightcone__V1__Role role);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The `cert` commands. Each lists the certificates that it made, and says what is next.
 #include "api/cli/access/cert/cert.h"
-#include "api/cli/base/cli.h"
-#include "api/cli/base/text.h"
+#include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/text.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/tls/tls_set.h"
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Makes, revokes and lists tokens. A new token alone goes to out, so that a script can take it.
 #include "api/cli/access/access_show.h"
-#include "api/cli/base/cli.h"
-#include "api/cli/base/text.h"
-#include "api/cli/session/call.h"
-#include "api/cli/session/json_fields.h"
-#include "api/cli/session/operation.h"
+#include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/text.h"
+#include "api/toolkit/session/call.h"
+#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/operation.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows as which user a node knows the caller, and what that user may do.
 #include "api/cli/access/access_show.h"
-#include "api/cli/base/cli.h"
-#include "api/cli/base/text.h"
-#include "api/cli/session/call.h"
-#include "api/cli/session/json_fields.h"
+#include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/text.h"
+#include "api/toolkit/session/call.h"
+#include "api/toolkit/session/json_fields.h"
 
 #include <inttypes.h>
 #include <string.h>

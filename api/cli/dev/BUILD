@@ -7,8 +7,11 @@ lightcone_cc_library(
     hdrs = glob(["*.h"]),
     visibility = ["//api/cli:__subpackages__"],
     deps = [
-        "//dataplane/base",
-        "//dataplane/hlc",
-        "//deploy/bazel/sys:jansson",
+        "//api/cli/access/cert",
+        "//api/toolkit/base",
+        "//api/toolkit/dev",
+        "//api/toolkit/formats",
+        "//api/toolkit/session",
+        "//api/tools/etcd",
     ],
 )

@@ -7,9 +7,9 @@ lightcone_cc_library(
     hdrs = ["lock.h"],
     visibility = ["//api/cli:__subpackages__"],
     deps = [
-        "//api/cli/base",
-        "//api/cli/session",
         "//api/client",
+        "//api/toolkit/base",
+        "//api/toolkit/session",
         "//dataplane/base",
     ],
 )

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // An election is a lock whose value ends with a text for the others.
-#include "api/cli/base/cli.h"
-#include "api/cli/base/interrupt.h"
-#include "api/cli/base/text.h"
 #include "api/cli/lock/lock.h"
 #include "api/client/lightcone_lock.h"
+#include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/interrupt.h"
+#include "api/toolkit/base/text.h"
 
 #include <string.h>
 #include <unistd.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/base/cli.h"
 #include "api/cli/lock/lock.h"
+#include "api/toolkit/base/cli.h"
 
 static enum cli_exit run(struct cli *cli) {
     return lock_hold(cli, NULL);

@@ -4,8 +4,8 @@
 // See:        tests/cluster/data/lock_test.py
 #pragma once
 
-#include "api/cli/session/session.h"
 #include "api/client/lightcone_lock.h"
+#include "api/toolkit/session/session.h"
 
 #include <stdbool.h>
 #include <stdint.h>

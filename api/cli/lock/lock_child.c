@@ -6,8 +6,8 @@
 // The guard adopts orphans, so it finds all processes of the command without a process group, which
 // would take the command off the terminal. The socket closes when this process is killed. The guard
 // is forked from a process with threads, so it allocates nothing and uses no stream.
-#include "api/cli/base/wait.h"
 #include "api/cli/lock/lock.h"
+#include "api/toolkit/base/wait.h"
 #include "dataplane/base/system_time.h"
 
 #include <dirent.h>

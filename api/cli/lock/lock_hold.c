@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The standard streams are the command's: nothing is printed on stdout when there is one.
-#include "api/cli/base/arena.h"
-#include "api/cli/base/interrupt.h"
-#include "api/cli/base/text.h"
 #include "api/cli/lock/lock.h"
 #include "api/client/lightcone_lock.h"
+#include "api/toolkit/base/arena.h"
+#include "api/toolkit/base/interrupt.h"
+#include "api/toolkit/base/text.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>

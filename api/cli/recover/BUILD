@@ -7,10 +7,10 @@ lightcone_cc_library(
     hdrs = ["recover.h"],
     visibility = ["//api/cli:__subpackages__"],
     deps = [
-        "//api/cli/base",
-        "//api/cli/formats",
-        "//api/cli/session",
         "//api/proto:lightcone",
+        "//api/toolkit/base",
+        "//api/toolkit/formats",
+        "//api/toolkit/session",
         "//dataplane/base",
         "//dataplane/shard",
     ],

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rebuilds a cluster from its survivors. The nodes plan and do the work, so the CLI may be
 // interrupted at any time.
-#include "api/cli/base/cli.h"
-#include "api/cli/base/text.h"
-#include "api/cli/base/wait.h"
 #include "api/cli/recover/recover.h"
-#include "api/cli/session/call.h"
-#include "api/cli/session/json_fields.h"
-#include "api/cli/session/operation.h"
+#include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/text.h"
+#include "api/toolkit/base/wait.h"
+#include "api/toolkit/session/call.h"
+#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/operation.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

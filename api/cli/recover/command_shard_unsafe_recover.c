@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Recovers shards whose majority is lost. A run plans for each shard; one token stands for all the
 // plans, and only a run that is given this token orders anything.
-#include "api/cli/base/cli.h"
-#include "api/cli/base/reason.h"
-#include "api/cli/base/wait.h"
 #include "api/cli/recover/recover.h"
-#include "api/cli/session/admin_json.h"
-#include "api/cli/session/call.h"
-#include "api/cli/session/json_fields.h"
-#include "api/cli/session/operation.h"
+#include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/reason.h"
+#include "api/toolkit/base/wait.h"
+#include "api/toolkit/session/admin_json.h"
+#include "api/toolkit/session/call.h"
+#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/operation.h"
 #include "dataplane/base/checksum.h"
 
 #include <inttypes.h>

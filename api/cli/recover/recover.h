@@ -2,10 +2,10 @@
 // recover.h - recovers data after the loss of a quorum.
 #pragma once
 
-#include "api/cli/base/cli.h"
-#include "api/cli/formats/rows.h"
-#include "api/cli/session/range.h"
 #include "api/proto/lightcone.pb-c.h"
+#include "api/toolkit/base/cli.h"
+#include "api/toolkit/formats/rows.h"
+#include "api/toolkit/session/range.h"
 
 // --- Prints what an unsafe recovery keeps and loses, and what to do about it.
 // Invariants: both `unsafe-recover` commands report a keyspace alike.

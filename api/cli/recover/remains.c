@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A node of release 0.3 sends no ranges, and neither does any node once a recovery has finished.
-#include "api/cli/base/text.h"
 #include "api/cli/recover/recover.h"
-#include "api/cli/session/json_fields.h"
+#include "api/toolkit/base/text.h"
+#include "api/toolkit/session/json_fields.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_keyspace.h"
 

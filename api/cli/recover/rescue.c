@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The node says which keys it holds, since its replicas may have missed splits and merges.
-#include "api/cli/base/cli.h"
-#include "api/cli/base/text.h"
 #include "api/cli/recover/recover.h"
-#include "api/cli/session/call.h"
+#include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/text.h"
+#include "api/toolkit/session/call.h"
 
 enum { OTHER_NODE_MS = 3000 };  // unless --timeout is given
 

@@ -10,7 +10,7 @@ cluster_suite(
     data = ["console.py"],
     extra_data = {
         "page_test": ["browser.py"],
-        "server_test": ["//api/cli/diagnose/console:page_files"],
+        "server_test": ["//api/tools/diagnose/console:page_files"],
     },
     full = ["page_test"],
     shards = {

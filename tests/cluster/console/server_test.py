@@ -62,7 +62,7 @@ class ServerTest(unittest.TestCase):
             self.assertNotIn("Access-Control-Allow-Origin", headers)
 
     def test_the_files_of_the_page_are_served_and_no_others(self):
-        for file in (ROOT / "api/cli/diagnose/console/page").iterdir():
+        for file in (ROOT / "api/tools/diagnose/console/page").iterdir():
             self.assertEqual(self.console.ask(file.name)[2], file.read_text())
         for path in ("../BUILD", "page/main.js", "%2e%2e/console.c", "data", "data/", "data/dev", "data/status/1", "data/shards/shop",
                      "data/status%20--check", "data/kv%20put%20shop%20a%20b"):

@@ -6,7 +6,7 @@ lightcone_cc_binary(
     name = "render",
     testonly = True,
     srcs = ["render.c"],
-    deps = ["//api/cli/diagnose/timeline"],
+    deps = ["//api/tools/diagnose/timeline"],
 )
 
 DATA = [

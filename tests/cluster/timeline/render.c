@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads a timeline from standard input, and writes its page to standard output.
-#include "api/cli/diagnose/timeline/timeline.h"
+#include "api/tools/diagnose/timeline/timeline.h"
 
 int main(void) {
     json_t *timeline = json_loadf(stdin, JSON_ALLOW_NUL, NULL);

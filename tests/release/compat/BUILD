@@ -13,7 +13,7 @@ load("//tests/harness:defs.bzl", "cluster_test", "script_test")
         exclude = ["*_test.py"],
     ) + [
         "//:clients",
-        "//api/cli/base:cli.h",
+        "//api/toolkit/base:cli.h",
         "//api/cli:lightcone",
         "//api/client/public:include/lightcone.h",
         "//api/client/public:liblightcone.so.0",

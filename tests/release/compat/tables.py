@@ -3,7 +3,7 @@
 import re
 from typing import Iterator
 
-SOURCES = ["api/cli/base/cli.h", "api/node/config_schema.c", "controlplane/catalog/catalog_settings.c", "dataplane/obs/metrics_list.h"]
+SOURCES = ["api/toolkit/base/cli.h", "api/node/config_schema.c", "controlplane/catalog/catalog_settings.c", "dataplane/obs/metrics_list.h"]
 
 
 def facts(text: str) -> Iterator[str]:

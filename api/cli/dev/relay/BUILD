@@ -7,8 +7,8 @@ lightcone_cc_library(
     hdrs = ["relay.h"],
     visibility = ["//api/cli:__subpackages__"],
     deps = [
-        "//api/cli/base",
-        "//api/cli/dev",
+        "//api/toolkit/base",
+        "//api/toolkit/dev",
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/transport",

@@ -3,8 +3,8 @@
 // (two for each pair of nodes), so each expiry looks at all of them.
 #include "api/cli/dev/relay/relay.h"
 
-#include "api/cli/dev/dev_ports.h"
 #include "api/cli/dev/relay/relay_link.h"
+#include "api/toolkit/dev/dev_ports.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

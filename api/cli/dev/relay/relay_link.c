@@ -4,8 +4,8 @@
 // LIMIT: no loss, jitter or bandwidth; connecting takes no time, and a refusal is told at once.
 #include "api/cli/dev/relay/relay_link.h"
 
-#include "api/cli/dev/dev_ports.h"
 #include "api/cli/dev/relay/relay.h"
+#include "api/toolkit/dev/dev_ports.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"

@@ -5,9 +5,9 @@ lightcone_cc_test(
     name = "bundle_redact_test",
     srcs = ["bundle_redact_test.c"],
     deps = [
-        "//api/cli/base",
-        "//api/cli/diagnose/bundle",
         "//api/proto:lightcone",
+        "//api/toolkit/base",
+        "//api/tools/diagnose/bundle",
         "//dataplane/obs",
     ],
 )
@@ -16,8 +16,8 @@ lightcone_cc_test(
     name = name,
     srcs = [name + ".c"],
     deps = [
-        "//api/cli/formats",
-        "//api/cli/base",
+        "//api/toolkit/base",
+        "//api/toolkit/formats",
         "//dataplane/base",
     ],
 ) for name in [
@@ -68,8 +68,8 @@ lightcone_cc_test(
     name = name,
     srcs = [name + ".c"],
     deps = [
-        "//api/cli/dev",
         "//api/node:config",
+        "//api/toolkit/dev",
         "//dataplane/base",
     ],
 ) for name in [
@@ -81,7 +81,7 @@ lightcone_cc_test(
     name = "ledger_test",
     srcs = ["ledger_test.c"],
     deps = [
-        "//api/cli/base",
-        "//api/cli/ledger:files",
+        "//api/toolkit/base",
+        "//api/tools/ledger:files",
     ],
 )

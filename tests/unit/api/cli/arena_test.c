@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/base/arena.h"
+#include "api/toolkit/base/arena.h"
 
-#include "api/cli/base/parallel.h"
-#include "api/cli/base/wait.h"
+#include "api/toolkit/base/parallel.h"
+#include "api/toolkit/base/wait.h"
 #include "tests/lib/test.h"
 
 #include <pthread.h>

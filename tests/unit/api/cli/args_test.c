@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Options and operands: values, ranges, order, and every way to get them wrong.
-#include "api/cli/base/args.h"
+#include "api/toolkit/base/args.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

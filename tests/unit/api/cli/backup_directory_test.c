@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writeback in a backup directory. This program replaces the C library's sync_file_range.
-#include "api/cli/backup/store/backup_store.h"
+#include "api/toolkit/store/backup_store.h"
 #include "tests/lib/test.h"
 
 #include <errno.h>

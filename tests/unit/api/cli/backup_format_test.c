@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the cipher of backups and the reader of S3 listings must refuse.
-#include "api/cli/backup/store/backup_store.h"
-#include "api/cli/backup/store/s3_internal.h"
+#include "api/toolkit/store/backup_store.h"
+#include "api/toolkit/store/s3_internal.h"
 #include "tests/lib/test.h"
 
 #include <stddef.h>

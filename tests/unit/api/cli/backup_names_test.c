@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which keyspace had a name at a time, when the evidence is incomplete.
-#include "api/cli/backup/format/backup_format.h"
-#include "api/cli/base/text.h"
+#include "api/toolkit/base/text.h"
+#include "api/tools/backup/format/backup_format.h"
 #include "tests/lib/test.h"
 
 #include <stdint.h>

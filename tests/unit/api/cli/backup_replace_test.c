@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The parts of an in-place restore that need no cluster.
-#include "api/cli/backup/restore/backup_restore_internal.h"
-#include "api/cli/backup/staging/backup_staging.h"
+#include "api/tools/backup/restore/backup_restore_internal.h"
+#include "api/tools/backup/staging/backup_staging.h"
 #include "tests/lib/test.h"
 
 #include <stddef.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The external sort of a backup's log, against an array.
-#include "api/cli/backup/format/backup_format.h"
+#include "api/tools/backup/format/backup_format.h"
 #include "dataplane/base/checksum.h"
 #include "tests/lib/test.h"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which of two saved parts of the catalog a restore uses.
-#include "api/cli/backup/format/backup_format.h"
-#include "api/cli/backup/live/backup_live.h"
+#include "api/tools/backup/format/backup_format.h"
+#include "api/tools/backup/live/backup_live.h"
 #include "tests/lib/test.h"
 
 #include <stdint.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which failures count against a message, and what is sent while the endpoint seems down.
-#include "api/cli/sink/breaker.h"
+#include "api/tools/send/sink/breaker.h"
 
 #include "tests/lib/test.h"
 

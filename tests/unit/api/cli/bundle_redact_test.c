@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a debug bundle keeps of log lines, metrics and settings, including fields that no node
 // writes yet.
-#include "api/cli/base/text.h"
-#include "api/cli/diagnose/bundle/bundle.h"
 #include "api/proto/lightcone.pb-c.h"
+#include "api/toolkit/base/text.h"
+#include "api/tools/diagnose/bundle/bundle.h"
 #include "dataplane/obs/metrics_list.h"
 #include "tests/lib/test.h"
 

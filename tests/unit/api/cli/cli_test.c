@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whole lines without a server: what goes where, and which exit code.
-#include "api/cli/base/cli.h"
+#include "api/toolkit/base/cli.h"
 
-#include "api/cli/base/json_report.h"
-#include "api/cli/base/reason.h"
 #include "api/cli/commands.h"
 #include "api/cli/dispatch.h"
+#include "api/toolkit/base/json_report.h"
+#include "api/toolkit/base/reason.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The state of a development cluster: planned, saved, found again, wiped; and its configurations,
 // read by the node's own reader.
-#include "api/cli/dev/dev_cluster.h"
+#include "api/toolkit/dev/dev_cluster.h"
 
-#include "api/cli/dev/dev_ports.h"
-#include "api/cli/dev/dev_relay.h"
 #include "api/node/config.h"
+#include "api/toolkit/dev/dev_ports.h"
+#include "api/toolkit/dev/dev_relay.h"
 #include "dataplane/base/mem.h"
 
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Processes found again by pid file, and strangers left alone.
-#include "api/cli/dev/dev_process.h"
+#include "api/toolkit/dev/dev_process.h"
 
 #include <errno.h>
 #include <pthread.h>

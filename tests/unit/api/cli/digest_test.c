@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Digests tell different contents apart.
-#include "api/cli/formats/digest.h"
+#include "api/toolkit/formats/digest.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // How the findings of several nodes are merged.
-#include "api/cli/findings.h"
+#include "api/cli/cluster/findings.h"
 
 #include "tests/lib/test.h"
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // What is written reads back; what was not written so is refused.
-#include "api/cli/formats/journal.h"
+#include "api/toolkit/formats/journal.h"
 
-#include "api/cli/formats/lines.h"
+#include "api/toolkit/formats/lines.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/session/json_fields.h"
+#include "api/toolkit/session/json_fields.h"
 
 #include "tests/lib/test.h"
 

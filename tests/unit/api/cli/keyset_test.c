@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keys seen before.
-#include "api/cli/formats/keyset.h"
+#include "api/toolkit/formats/keyset.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A ledger's files, without a cluster. This program replaces the C library's syncs.
-#include "api/cli/ledger/ledger.h"
+#include "api/tools/ledger/ledger.h"
 
-#include "api/cli/base/text.h"
+#include "api/toolkit/base/text.h"
 #include "tests/lib/test.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Senders that share a file. This program replaces the C library's writes, so that other senders
 // can act while one is frozen before any of them.
-#include "api/cli/sink/line_file.h"
+#include "api/tools/send/sink/line_file.h"
 
 #include "tests/lib/test.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Points in time as clocks, logs and people write them.
-#include "api/cli/base/moment.h"
+#include "api/toolkit/base/moment.h"
 
 #include "tests/lib/test.h"
 

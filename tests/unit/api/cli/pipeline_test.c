@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A pipeline over a fake store that loses requests and answers, and refuses commits.
-#include "api/cli/bulk/pipeline.h"
+#include "api/toolkit/bulk/pipeline.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/prng.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Where the keys of a prefix end.
-#include "api/cli/session/range.h"
+#include "api/toolkit/session/range.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

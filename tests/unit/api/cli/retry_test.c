@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/base/retry.h"
+#include "api/toolkit/base/retry.h"
 
-#include "api/cli/base/runner.h"
+#include "api/toolkit/base/runner.h"
 #include "tests/lib/test.h"
 
 #include <fcntl.h>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Import files: JSON lines and Debian paragraphs, good and bad.
-#include "api/cli/formats/rows.h"
+#include "api/toolkit/formats/rows.h"
 
-#include "api/cli/base/text.h"
+#include "api/toolkit/base/text.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/prng.h"
 

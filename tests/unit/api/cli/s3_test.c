@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Signatures, and the address and region that the settings lead to. Nothing here uses the network.
-#include "api/cli/backup/store/s3_internal.h"
-#include "api/cli/base/text.h"
+#include "api/toolkit/base/text.h"
+#include "api/toolkit/store/s3_internal.h"
 #include "tests/lib/test.h"
 
 #include <stddef.h>

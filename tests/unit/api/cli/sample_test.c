@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Cuts that share keys evenly.
-#include "api/cli/formats/sample.h"
+#include "api/toolkit/formats/sample.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Addresses as they are typed.
-#include "api/cli/session/session.h"
+#include "api/toolkit/session/session.h"
 
 #include "tests/lib/test.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lists of nodes on the command line, and what the commands about members do with them.
-#include "api/cli/session/shard_order.h"
+#include "api/toolkit/session/shard_order.h"
 
 #include "api/cli/commands.h"
 #include "api/cli/dispatch.h"

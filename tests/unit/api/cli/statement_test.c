@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lines of the shell, cut into words and checked.
-#include "api/cli/statement.h"
+#include "api/cli/shell/statement.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Alignment, and cutting to a narrow terminal.
-#include "api/cli/base/table.h"
+#include "api/toolkit/base/table.h"
 
 #include "dataplane/base/mem.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Escapes, base64, and numbers as people read them.
-#include "api/cli/base/text.h"
+#include "api/toolkit/base/text.h"
 
 #include "dataplane/base/prng.h"
 

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lists and changes the settings of the cluster. The nodes hold the table, so this file knows none.
+#include "api/cli/access/access_show.h"
+#include "api/toolkit/base/cli.h"
+#include "api/toolkit/session/call.h"
+#include "api/toolkit/session/json_fields.h"
+#include "dataplane/base/units.h"
+
+#include <string.h>
+
+enum { SETTINGS_MAX = 32, NAME_SIZE = 80 };
+
+// Rewrites a duration or size with or without a unit. Any other text is returned unchanged.
+static char *convert(const char *name, char *text, bool with_unit, char out[UNITS_TEXT_SIZE]) {
+    const struct units_range range = {.unit = units_of_setting(name), .max = UINT64_MAX};
+    uint64_t value = 0;
+    if (range.unit == UNITS_NONE || units_parse(text, range, &value, NULL) != STATUS_OK) {
+        return text;
+    }
+    return units_format(value, with_unit ? range.unit : UNITS_NONE, out);
+}
+
+static void print_table(struct cli *cli, const Lightcone__V1__ClusterSettingsResponse *list) {
+    static const struct table_column columns[] = {
+        {.title = "SETTING"},
+        {.title = "VALUE", .right = true},
+        {.title = "DEFAULT", .right = true},
+        {.title = "MEANING", .elastic = true},
+    };
+    struct table table;
+    table_init(&table, columns, 4);
+    for (size_t i = 0; i < list->n_settings; i++) {
+        const Lightcone__V1__Setting *setting = list->settings[i];
+        char text[UNITS_TEXT_SIZE];
+        table_cell(&table, "%s", setting->name);
+        table_cell(&table, "%s", convert(setting->name, setting->value, true, text));
+        table_cell(&table, "%s", convert(setting->name, setting->default_value, true, text));
+        table_cell(&table, "%s", setting->help);
+    }
+    cli_print_table(cli, &table);
+}
+
+static enum cli_exit run_settings(struct cli *cli) {
+    char names[SETTINGS_MAX][NAME_SIZE];
+    char values[SETTINGS_MAX][UNITS_TEXT_SIZE];
+    Lightcone__V1__Setting items[SETTINGS_MAX];
+    Lightcone__V1__Setting *set[SETTINGS_MAX];
+    for (size_t i = 0; i < cli->args.operand_count; i++) {
+        char *operand = cli->args.operands[i];
+        char *sign = strchr(operand, '=');
+        if (sign == NULL) { return cli_usage(cli, "\"%.64s\" is not KEY=VALUE", operand); }
+        (void)snprintf(names[i], NAME_SIZE, "%.*s", (int)(sign - operand), operand);
+        lightcone__v1__setting__init(&items[i]);
+        items[i].name = names[i];
+        // Nodes of release 0.2 accept only bare numbers.
+        items[i].value = convert(names[i], sign + 1, false, values[i]);
+        set[i] = &items[i];
+    }
+    Lightcone__V1__ClusterSettingsRequest request = LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
+    request.set = set;
+    request.n_set = cli->args.operand_count;
+    const Lightcone__V1__ClusterSettingsResponse *list =
+        ASK(cli, ClusterSettings, &request, NULL, .direct = true);
+    if (list == NULL) { return cli->failure; }
+    if (cli->format == CLI_JSON) {
+        cli_print_json(
+            cli, json_of(list, "settings{name value default=default_value help} nodes_behind"));
+    } else {
+        print_table(cli, list);
+    }
+    access_show_behind(cli, list->nodes_behind, list->n_nodes_behind);
+    return CLI_OK;
+}
+
+const struct cli_command commands_cluster_settings = {
+    .noun = "cluster",
+    .verb = "settings",
+    .operands = "[KEY=VALUE ...]",
+    .summary = "list or change the cluster settings",
+    .details = "A value is a number, a duration (5s), a size (64MiB), `on`, `off` or `default`.\n"
+               "A bare number is in the unit that the name gives. `auth` is `on` or `log`.\n"
+               "Changes are atomic, take effect immediately and persist across restarts.",
+    .examples = "  lightcone cluster settings\n"
+                "  lightcone cluster settings ranges.size_max_mb=64MiB keyspaces.keep_ms=7d\n",
+    .operand_max = SETTINGS_MAX,
+    .run = run_settings,
+};

@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "keyspace",
+    srcs = glob(["*.c"]),
+    hdrs = glob(["*.h"]),
+    visibility = ["//api/cli:__subpackages__"],
+    deps = [
+        "//api/toolkit/base",
+        "//api/toolkit/formats",
+        "//api/toolkit/session",
+        "//api/tools/job",
+        "//api/tools/send/feed",
+        "//dataplane/base",
+        "//dataplane/shard:shard_text",
+        "//dataplane/shard",
+    ],
+)

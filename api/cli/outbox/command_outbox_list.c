@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+// The catalogue names the topics, and the leaders count what waits. Topics whose shards cannot
+// count are listed without figures.
+#include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/text.h"
+#include "api/toolkit/session/admin_json.h"
+#include "api/toolkit/session/call.h"
+#include "api/toolkit/session/json_fields.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+static const struct table_column columns[] = {
+    {.title = "KEYSPACE"},
+    {.title = "TOPIC"},
+    {.title = "WAITING", .right = true},
+    {.title = "SIZE", .right = true},
+    {.title = "OLDEST", .right = true},
+    {.title = "DEAD", .right = true},
+    {.title = "CONSUMERS", .right = true},
+    {.title = "KEYS", .elastic = true},
+};
+enum { COLUMN_COUNT = sizeof(columns) / sizeof(columns[0]) };
+
+static json_t *topic_json(const Lightcone__V1__Topic *topic, const Lightcone__V1__TopicTally *tally,
+                          const struct err *err) {
+    json_t *object = admin_json_topic(topic);
+    if (tally == NULL) {
+        cli_json_string(object, "not_counted", err->message);
+        return object;
+    }
+    return json_fields(object, tally,
+                       "effects bytes oldest_age_us dead consumers keys_ready keys_sent "
+                       "keys_not_due keys_parked reason");
+}
+
+static void add_keys(struct buf *text, uint64_t count, const char *state) {
+    if (count > 0) {
+        text_addf(text, "%s%" PRIu64 " %s", text->size > 0 ? ", " : "", count, state);
+    }
+}
+
+static void add_row(struct table *table, const Lightcone__V1__Topic *topic,
+                    const Lightcone__V1__TopicTally *tally) {
+    table_cell(table, "%s", topic->keyspace);
+    table_cell(table, "%s", topic->name);
+    for (uint32_t i = 2; tally == NULL && i < COLUMN_COUNT; i++) {
+        table_cell(table, "?");
+    }
+    if (tally == NULL) { return; }
+    char text[TEXT_SIZE];
+    table_cell(table, "%s", text_format_count(tally->effects, text));
+    table_cell(table, "%s", units_format_size(tally->bytes, text));
+    table_cell(table, "%s",
+               tally->effects == 0 ? "-"
+                                   : units_format_duration(tally->oldest_age_us * 1000, text));
+    table_cell(table, "%s", text_format_count(tally->dead, text));
+    table_cell(table, "%u", tally->consumers);
+    struct buf keys;
+    buf_init(&keys, TEXT_BUF_MAX);
+    if (topic->paused) { text_add_string(&keys, "paused"); }
+    add_keys(&keys, tally->keys_ready, "ready");
+    add_keys(&keys, tally->keys_sent, "sent");
+    add_keys(&keys, tally->keys_not_due, "not due");
+    add_keys(&keys, tally->keys_parked, "parked");
+    if (tally->reason[0] != '\0') { text_addf(&keys, ": %s", tally->reason); }
+    table_cell_bytes(table, keys.size > 0 ? buf_slice(&keys) : SLICE_LITERAL("-"));
+    buf_deinit(&keys);
+}
+
+static const Lightcone__V1__TopicTally *find_tally(
+    const Lightcone__V1__OutboxTallyResponse *tallies, const char *topic) {
+    for (size_t i = 0; tallies != NULL && i < tallies->n_topics; i++) {
+        if (strcmp(tallies->topics[i]->topic, topic) == 0) { return tallies->topics[i]; }
+    }
+    return NULL;
+}
+
+static void print(struct cli *cli, const Lightcone__V1__TopicListResponse *list) {
+    const Lightcone__V1__OutboxTallyResponse *tallies = NULL;
+    json_t *topics = json_array();
+    struct err err = {0};
+    struct table table;
+    table_init(&table, columns, COLUMN_COUNT);
+    for (size_t i = 0; i < list->n_topics; i++) {
+        const Lightcone__V1__Topic *topic = list->topics[i];
+        if (i == 0 || strcmp(topic->keyspace, list->topics[i - 1]->keyspace) != 0) {
+            Lightcone__V1__OutboxTallyRequest request = LIGHTCONE__V1__OUTBOX_TALLY_REQUEST__INIT;
+            request.keyspace = topic->keyspace;
+            tallies = CALL(cli->session, OutboxTally, &request, &err);
+            if (tallies == NULL) {
+                cli_warn(cli, "cannot count the pending messages in %s: %s", topic->keyspace,
+                         err.message);
+            }
+        }
+        const Lightcone__V1__TopicTally *tally = find_tally(tallies, topic->name);
+        (void)json_array_append_new(topics, topic_json(topic, tally, &err));
+        add_row(&table, topic, tally);
+    }
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, json_pack("{s:O}", "topics", topics));
+    } else {
+        table_print(&table, cli->out, cli_style(cli));
+    }
+    json_decref(topics);
+    table_deinit(&table);
+}
+
+static enum cli_exit run(struct cli *cli) {
+    Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
+    if (cli->args.operand_count > 0) { request.keyspace = cli->args.operands[0]; }
+    const Lightcone__V1__TopicListResponse *list = ASK(cli, TopicList, &request, NULL);
+    if (list == NULL) { return cli->failure; }
+    print(cli, list);
+    return CLI_OK;
+}
+
+const struct cli_command commands_outbox_topics_list = {
+    .noun = "outbox",
+    .verb = "topics list",
+    .operands = "[KEYSPACE]",
+    .summary = "list topics and their backlogs",
+    .details =
+        "KEYS counts keys by the state of their first message: ready for a consumer, sent but not "
+        "acknowledged, not yet due, or parked after a failure (with a recent reason). JSON output "
+        "also includes the topic settings. The shard leaders scan every message to compute "
+        "the counts.",
+    .examples = "  lightcone outbox topics list shop\n",
+    .operand_max = 1,
+    .run = run,
+};

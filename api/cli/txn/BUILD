@@ -1,0 +1,20 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "txn",
+    srcs = glob(["*.c"]),
+    hdrs = glob(["*.h"]),
+    visibility = ["//api/cli:__subpackages__"],
+    deps = [
+        "//api/cli/kv",
+        "//api/cli/shell",
+        "//api/client",
+        "//api/toolkit/base",
+        "//api/toolkit/formats",
+        "//api/toolkit/session",
+        "//dataplane/base",
+        "//dataplane/hlc",
+        "//dataplane/shard",
+    ],
+)

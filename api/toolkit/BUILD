@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: Apache-2.0
+
+package_group(
+    name = "users",
+    packages = [
+        "//api/cli/...",
+        "//api/toolkit/...",
+        "//api/tools/...",
+    ],
+)

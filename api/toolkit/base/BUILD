@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "base",
+    srcs = glob(["*.c"]),
+    hdrs = glob(["*.h"]),
+    visibility = ["//api/toolkit:users"],
+    deps = [
+        "//api/client:tuple",
+        "//api/proto:errors",
+        "//dataplane/base",
+        "//dataplane/hlc",
+        "//deploy/bazel/sys:jansson",
+        "//deploy/bazel/sys:pthread",
+    ],
+)
+
+exports_files(
+    ["cli.h"],
+    visibility = ["//tests:__subpackages__"],
+)

@@ -1,0 +1,360 @@
+// SPDX-License-Identifier: Apache-2.0
+// Escapes are bytes (\xNN), not code points: keys and values are byte strings, and a form that can
+// be typed back must not depend on whether they happen to be UTF-8. Besides the C0 and C1 controls
+// the bidirectional controls are escaped, because a stored value could otherwise rearrange the line
+// that an operator reads. Base64 is written out here: OpenSSL's decoder takes white space and does
+// not say how much padding it dropped.
+#include "api/toolkit/base/text.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/hlc/hlc.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+static_assert((int)TEXT_SIZE >= (int)HLC_TEXT_SIZE, "a timestamp fits");
+
+void text_add(struct buf *out, struct slice more) {
+    if (buf_append(out, more) != STATUS_OK) {
+        FATAL("out of memory: cannot allocate %zu bytes", more.size);
+    }
+}
+
+void text_add_string(struct buf *out, const char *text) {
+    text_add(out, slice_from_string(text));
+}
+
+const char *text_string(struct buf *text) {
+    text_add(text, slice_make("", 1));
+    text->size--;
+    return (const char *)text->data;
+}
+
+void text_addf(struct buf *out, const char *format, ...) {
+    char text[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    int size = vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    ASSERT(size >= 0);
+    size_t kept = (size_t)size < sizeof(text) ? (size_t)size : sizeof(text) - 1;
+    text_add(out, slice_make(text, kept));
+}
+
+// --- Characters
+
+static uint32_t code_point(struct slice in, size_t size) {
+    static const uint8_t first_bits[] = {0, 0x7f, 0x1f, 0x0f, 0x07};
+    uint32_t v = in.data[0] & first_bits[size];
+    for (size_t i = 1; i < size; i++) {
+        v = v << 6 | (in.data[i] & 0x3f);
+    }
+    return v;
+}
+
+static bool is_printable(uint32_t character) {
+    bool control = character < 0x20 || (character >= 0x7f && character <= 0x9f);
+    bool turns = (character >= 0x200e && character <= 0x200f) || character == 0x61c ||
+                 (character >= 0x2028 && character <= 0x202e) ||
+                 (character >= 0x2066 && character <= 0x2069) || character == 0xfeff;
+    return !control && !turns;
+}
+
+size_t text_columns(struct slice in) {
+    size_t columns = 0;
+    while (in.size > 0) {
+        size_t size = utf8_character(in);
+        size = size == 0 ? 1 : size;
+        in = slice_make(in.data + size, in.size - size);
+        columns++;
+    }
+    return columns;
+}
+
+bool text_is_named(struct slice text, const char *name) {
+    return text.size == strlen(name) && strncasecmp((const char *)text.data, name, text.size) == 0;
+}
+
+struct slice text_trim(struct slice s) {
+    while (s.size > 0 && isspace(s.data[0]) != 0) {
+        s = slice_make(s.data + 1, s.size - 1);
+    }
+    while (s.size > 0 && isspace(s.data[s.size - 1]) != 0) {
+        s.size--;
+    }
+    return s;
+}
+
+// --- Escapes
+
+static void escape_byte(struct buf *out, uint8_t byte) {
+    switch (byte) {
+    case '\n':
+        text_add_string(out, "\\n");
+        return;
+    case '\t':
+        text_add_string(out, "\\t");
+        return;
+    case '\r':
+        text_add_string(out, "\\r");
+        return;
+    default:
+        text_addf(out, "\\x%02x", byte);
+        return;
+    }
+}
+
+static void escape_character(struct buf *out, struct slice character, enum text_mode mode) {
+    uint8_t first = character.data[0];
+    if (first == '\\') {
+        text_add_string(out, mode == TEXT_LINE ? "\\\\" : "\\");
+    } else if (mode == TEXT_BLOCK && (first == '\n' || first == '\t')) {
+        text_add(out, character);
+    } else if (is_printable(code_point(character, character.size))) {
+        text_add(out, character);
+    } else {
+        for (size_t i = 0; i < character.size; i++) {
+            escape_byte(out, character.data[i]);
+        }
+    }
+}
+
+void text_escape(struct buf *out, struct slice in, enum text_mode mode) {
+    while (in.size > 0) {
+        size_t size = utf8_character(in);
+        if (size == 0) {
+            escape_byte(out, in.data[0]);
+            size = 1;
+        } else {
+            escape_character(out, slice_make(in.data, size), mode);
+        }
+        in = slice_make(in.data + size, in.size - size);
+    }
+}
+
+void text_quote(struct buf *out, struct slice in) {
+    text_add_string(out, "\"");
+    for (size_t size; in.size > 0; in = slice_make(in.data + size, in.size - size)) {
+        size = utf8_character(in);
+        ASSERT(size > 0);
+        const uint32_t character = code_point(in, size);
+        if (character == '"' || character == '\\') { text_add_string(out, "\\"); }
+        if (is_printable(character)) {
+            text_add(out, slice_make(in.data, size));
+        } else {
+            text_addf(out, "\\u%04" PRIx32, character);
+        }
+    }
+    text_add_string(out, "\"");
+}
+
+void text_add_json(struct buf *out, struct slice in) {
+    size_t start = 0;
+    for (size_t size, at = 0; at < in.size; at += size) {
+        size = 1;
+        if (in.data[at] < 0x7f) { continue; }
+        const struct slice rest = slice_make(in.data + at, in.size - at);
+        size = utf8_character(rest);
+        ASSERT(size > 0);
+        if (is_printable(code_point(rest, size))) { continue; }
+        text_add(out, slice_make(in.data + start, at - start));
+        text_addf(out, "\\u%04" PRIx32, code_point(rest, size));
+        start = at + size;
+    }
+    text_add(out, slice_make(in.data + start, in.size - start));
+}
+
+static int hex_digit(char c) {
+    if (c >= '0' && c <= '9') { return c - '0'; }
+    if (c >= 'a' && c <= 'f') { return c - 'a' + 10; }
+    if (c >= 'A' && c <= 'F') { return c - 'A' + 10; }
+    return -1;
+}
+
+// *text stands behind a backslash; moves it behind the escape. -1: not an escape.
+static int read_escape(const char **text) {
+    char c = *(*text)++;
+    switch (c) {
+    case 'n':
+        return '\n';
+    case 't':
+        return '\t';
+    case 'r':
+        return '\r';
+    case '\\':
+        return '\\';
+    case 'x': {
+        int high = hex_digit((*text)[0]);
+        int low = high < 0 ? -1 : hex_digit((*text)[1]);
+        if (low < 0) { return -1; }
+        *text += 2;
+        return high << 4 | low;
+    }
+    default:
+        return -1;
+    }
+}
+
+enum status text_unescape(struct buf *out, const char *text, struct err *err) {
+    while (*text != '\0') {
+        size_t plain = strcspn(text, "\\");
+        text_add(out, slice_make(text, plain));
+        text += plain;
+        if (*text == '\0') { break; }
+        const char *at = text++;
+        int byte = read_escape(&text);
+        if (byte < 0) {
+            return err_set(
+                err, STATUS_INVALID_ARGUMENT,
+                "\"%.4s\" is not a valid escape sequence; use \\\\ for a backslash, \\xNN "
+                "for a byte",
+                at);
+        }
+        const uint8_t single = (uint8_t)byte;
+        text_add(out, slice_make(&single, 1));
+    }
+    return STATUS_OK;
+}
+
+bool text_has_letter_escape(const char *text) {
+    for (text = strchr(text, '\\'); text != NULL && text[1] != '\0';
+         text = strchr(text + 2, '\\')) {
+        if (strchr("tnr", text[1]) != NULL) { return true; }
+    }
+    return false;
+}
+
+// --- Base64 and hexadecimal
+
+static const char base64_digits[] =
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+void text_base64(struct buf *out, struct slice in) {
+    for (size_t i = 0; i < in.size; i += 3) {
+        size_t count = in.size - i < 3 ? in.size - i : 3;
+        uint32_t bits = (uint32_t)in.data[i] << 16;
+        bits |= count > 1 ? (uint32_t)in.data[i + 1] << 8 : 0;
+        bits |= count > 2 ? in.data[i + 2] : 0;
+        char group[4] = {base64_digits[bits >> 18], base64_digits[bits >> 12 & 63], '=', '='};
+        if (count > 1) { group[2] = base64_digits[bits >> 6 & 63]; }
+        if (count > 2) { group[3] = base64_digits[bits & 63]; }
+        text_add(out, slice_make(group, sizeof(group)));
+    }
+}
+
+static int base64_value(uint8_t digit) {
+    const char *at = digit == 0 ? NULL : strchr(base64_digits, digit);
+    return at == NULL ? -1 : (int)(at - base64_digits);
+}
+
+enum status text_unbase64(struct buf *out, struct slice in) {
+    if (in.size % 4 != 0) { return STATUS_INVALID_ARGUMENT; }
+    for (size_t i = 0; i < in.size; i += 4) {
+        const uint8_t *group = in.data + i;
+        bool last = i + 4 == in.size;
+        size_t padding = last && group[3] == '=' ? (group[2] == '=' ? 2 : 1) : 0;
+        uint32_t bits = 0;
+        for (size_t k = 0; k < 4; k++) {
+            int value = k < 4 - padding ? base64_value(group[k]) : 0;
+            if (value < 0) { return STATUS_INVALID_ARGUMENT; }
+            bits = bits << 6 | (uint32_t)value;
+        }
+        // Bits below the padding must be zero, or two texts would mean the same bytes.
+        if ((padding == 1 && (bits & 0xff) != 0) || (padding == 2 && (bits & 0xffff) != 0)) {
+            return STATUS_INVALID_ARGUMENT;
+        }
+        const uint8_t bytes[3] = {(uint8_t)(bits >> 16), (uint8_t)(bits >> 8), (uint8_t)bits};
+        text_add(out, slice_make(bytes, 3 - padding));
+    }
+    return STATUS_OK;
+}
+
+void text_hex(struct buf *out, struct slice in) {
+    for (size_t i = 0; i < in.size; i++) {
+        text_addf(out, "%02x", in.data[i]);
+    }
+}
+
+enum status text_unhex(struct buf *out, const char *text) {
+    for (; text[0] != '\0'; text += 2) {
+        int high = hex_digit(text[0]);
+        int low = high < 0 ? -1 : hex_digit(text[1]);
+        if (low < 0) { return STATUS_INVALID_ARGUMENT; }
+        const uint8_t byte = (uint8_t)(high << 4 | low);
+        text_add(out, slice_make(&byte, 1));
+    }
+    return STATUS_OK;
+}
+
+// --- Numbers
+
+char *text_format_mib(uint64_t mib, char out[TEXT_SIZE]) {
+    (void)snprintf(out, TEXT_SIZE, "%" PRIu64 " MiB", mib);
+    return mib < 1024 ? out : units_format_size(mib << 20, out);
+}
+
+char *text_format_count(uint64_t v, char out[TEXT_SIZE]) {
+    char digits[24];
+    int count = snprintf(digits, sizeof(digits), "%" PRIu64, v);
+    size_t at = 0;
+    for (int i = 0; i < count; i++) {
+        if (i > 0 && (count - i) % 3 == 0) { out[at++] = ' '; }
+        out[at++] = digits[i];
+    }
+    out[at] = '\0';
+    return out;
+}
+
+char *text_format_offset(int64_t us, char out[TEXT_SIZE]) {
+    out[0] = us < 0 ? '-' : '+';
+    (void)units_format_duration((us < 0 ? -(uint64_t)us : (uint64_t)us) * 1000, out + 1);
+    return out;
+}
+
+char *text_format_retention(uint64_t ms, char out[TEXT_SIZE]) {
+    return ms == 0 ? memcpy(out, "forever", sizeof("forever")) : units_format(ms, UNITS_MS, out);
+}
+
+char *text_format_timestamp(uint64_t timestamp, char out[TEXT_SIZE]) {
+    if (timestamp == 0) {
+        (void)snprintf(out, TEXT_SIZE, "-");
+        return out;
+    }
+    char text[HLC_TEXT_SIZE];
+    (void)snprintf(out, TEXT_SIZE, "%s", hlc_format((struct hlc_ts){timestamp}, text));
+    return out;
+}
+
+// --- Numbers that are typed
+
+enum status text_parse_i64(const char *text, int64_t *out) {
+    char *end = NULL;
+    const char *digits = text[0] == '-' || text[0] == '+' ? text + 1 : text;
+    if (digits[0] < '0' || digits[0] > '9') { return STATUS_INVALID_ARGUMENT; }
+    errno = 0;
+    long long number = strtoll(text, &end, 10);
+    if (*end != '\0' || errno == ERANGE) { return STATUS_INVALID_ARGUMENT; }
+    *out = number;
+    return STATUS_OK;
+}
+
+char *text_format_duration(uint64_t ns, char out[TEXT_SIZE]) {
+    return units_format_duration(ns, out);
+}
+
+char *text_format_size(uint64_t size, char out[TEXT_SIZE]) {
+    return units_format_size(size, out);
+}
+
+enum status text_parse_duration(const char *text, uint64_t *out_us) {
+    const struct units_range range = {UNITS_US, 0, UINT64_MAX, .needs_unit = true};
+    const bool one_integer = strpbrk(text + strspn(text, "0123456789"), "0123456789") == NULL;
+    return one_integer ? units_parse(text, range, out_us, NULL) : STATUS_INVALID_ARGUMENT;
+}

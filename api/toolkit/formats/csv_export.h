@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+// csv_export.h - the CSV and TSV dialect of `kv export`, written and read back.
+// Invariants: no cell is a spreadsheet formula, and every row reads back to the same bytes. Only a
+//             file whose header has the column CSV_EXPORT_BASE64 is in this dialect.
+// Ownership:  results are appended to the caller's buffers.
+// Thread:     pure.
+// See:        docs/how-to/import-export.md "CSV and TSV"; tests/cluster/cli/import_export_test.py
+#pragma once
+
+#include "api/toolkit/formats/rows.h"
+
+enum csv_export_column {
+    CSV_EXPORT_KEY,
+    CSV_EXPORT_VALUE,
+    CSV_EXPORT_TYPE,
+    CSV_EXPORT_EXPIRES_AT,
+    CSV_EXPORT_BASE64,
+    CSV_EXPORT_COUNT
+};
+
+extern const char *const csv_export_names[CSV_EXPORT_COUNT];
+
+// Both append one record without its newline.
+void csv_export_header(struct buf *out, char delimiter);
+void csv_export_row(struct buf *out, char delimiter, const struct rows_row *row);
+
+// Decodes the cells of one record, as a reader of rows_internal.h does. INVALID_ARGUMENT.
+NODISCARD enum status csv_export_read(struct rows *rows, const struct slice cells[CSV_EXPORT_COUNT],
+                                      struct rows_row *row, struct err *err);

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads only manifests, the catalog history and file names, and needs no cluster.
+#include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/text.h"
+#include "api/tools/backup/format/backup_format.h"
+#include "api/tools/backup/live/backup_live.h"
+#include "api/tools/backup/restore/backup_restore.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+static void print_table(struct cli *cli, const struct backup_inventory *inventory,
+                        const uint64_t *reaches, const json_t *clusters) {
+    static const struct table_column columns[] = {{.title = "ID"},
+                                                  {.title = "TIMESTAMP"},
+                                                  {.title = "ROWS", .right = true},
+                                                  {.title = "SIZE", .right = true},
+                                                  {.title = "KIND", .elastic = true},
+                                                  {.title = "CLUSTER"},
+                                                  {.title = "LOG UNTIL"}};
+    char text[TEXT_SIZE];
+    struct table table;
+    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+    for (size_t i = 0; i < inventory->count; i++) {
+        const struct backup_manifest *it = &inventory->items[i];
+        table_cell(&table, "%s", it->id);
+        table_cell(&table, "%s", text_format_timestamp(it->timestamp, text));
+        table_cell(&table, "%" PRIu64, it->state.rows);
+        table_cell(&table, "%s", units_format_size(backup_manifest_size(it), text));
+        table_cell(&table, "%s%s%s", it->finished ? "" : "unfinished, ",
+                   it->parent[0] != '\0' ? "on top of " : "full", it->parent);
+        table_cell(&table, "%.8s", it->cluster_id[0] != '\0' ? it->cluster_id : "-");
+        table_cell(&table, "%s",
+                   reaches[i] > it->timestamp ? text_format_timestamp(reaches[i], text) : "-");
+    }
+    cli_print_table(cli, &table);
+    for (size_t i = json_array_size(clusters); i > 0; i--) {
+        const json_t *it = json_array_get(clusters, i - 1);
+        struct buf missing;
+        buf_init(&missing, TEXT_BUF_MAX);
+        (void)fprintf(cli->out, "%s: the whole cluster at %s%s%s\n", backup_json_text(it, "id"),
+                      text_format_timestamp(backup_json_number(it, "timestamp"), text),
+                      backup_cluster_is_finished(it) ? "" : ", unfinished",
+                      backup_missing_text(it, &missing));
+        buf_deinit(&missing);
+    }
+}
+
+static void print_changes(struct cli *cli, const json_t *changes) {
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const json_t *it = json_array_get(changes, i);
+        const char *change = backup_json_text(it, "change");
+        const char *since = backup_json_text(it, "since_text");
+        (void)fprintf(cli->out, "keyspace %s ", backup_json_text(it, "keyspace"));
+        if (strcmp(change, "created") == 0) {
+            (void)fprintf(cli->out, "has no backup\n");
+            continue;
+        }
+        (void)fprintf(cli->out, "was %s%s%s%s%s\n", change,
+                      strcmp(change, "renamed") == 0 ? " to " : "", backup_json_text(it, "name"),
+                      since[0] != '\0' ? " at " : "", since);
+    }
+}
+
+static void print_json(struct cli *cli, const struct backup_inventory *inventory,
+                       const uint64_t *reaches, const json_t *clusters, json_t *changes) {
+    json_t *list = json_array();
+    for (size_t i = 0; i < inventory->count; i++) {
+        (void)json_array_append_new(list, backup_manifest_json(&inventory->items[i]));
+        cli_json_timestamp(json_array_get(list, i), "restorable_until", reaches[i]);
+    }
+    json_t *cluster_list = json_array();
+    for (size_t i = json_array_size(clusters); i > 0; i--) {
+        const json_t *it = json_array_get(clusters, i - 1);
+        json_t *item =
+            json_pack("{s:s,s:b,s:o}", "id", backup_json_text(it, "id"), "finished",
+                      backup_cluster_is_finished(it), "missing", backup_missing_names(it));
+        cli_json_timestamp(item, "timestamp", backup_json_number(it, "timestamp"));
+        (void)json_array_append_new(cluster_list, item);
+    }
+    json_t *object = json_pack("{s:o,s:o,s:O}", "backups", list, "cluster_backups", cluster_list,
+                               "keyspace_changes", changes);
+    cli_json_u64(object, "unreadable", inventory->unreadable);
+    cli_print_json(cli, object);
+}
+
+static enum cli_exit run(struct cli *cli) {
+    struct backup_inventory inventory;
+    struct err err = {0};
+    uint64_t *reaches = NULL;
+    json_t *clusters = json_array();
+    json_t *changes = json_array();
+    enum status st =
+        backup_inventory_open(&cli->args, args_operand(&cli->args, 0), false, &inventory, &err);
+    if (st == STATUS_OK && inventory.count == 0 &&
+        inventory.why.status == STATUS_FAILED_PRECONDITION) {
+        st = err_set(&err, inventory.why.status, "%s", inventory.why.message);  // the key fits none
+    }
+    if (st == STATUS_OK) { st = backup_log_reaches(&inventory, &reaches, &err); }
+    if (st == STATUS_OK) { st = backup_until_changes(cli, &inventory, changes, &err); }
+    if (st == STATUS_OK) {
+        if (backup_cluster_list(&inventory, clusters, &err) != STATUS_OK &&
+            inventory.unreadable++ == 0) {
+            inventory.why = err;
+        }
+        if (cli->format == CLI_JSON) {
+            print_json(cli, &inventory, reaches, clusters, changes);
+        } else {
+            print_table(cli, &inventory, reaches, clusters);
+            print_changes(cli, changes);
+        }
+        if (inventory.unreadable > 0) { cli_warn(cli, "%s", inventory.why.message); }
+    }
+    json_decref(clusters);
+    json_decref(changes);
+    mem_free(reaches);
+    backup_inventory_deinit(&inventory);
+    return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
+}
+
+static const struct args_option options[] = {
+    BACKUP_KEY_OPTION,
+    BACKUP_S3_OPTION,
+};
+
+const struct cli_command commands_backup_list = {
+    .noun = "backup",
+    .verb = "list",
+    .operands = "DIR",
+    .summary = "list backups, oldest first",
+    .details =
+        "ROWS is the number of rows in the keyspace. SIZE counts the backup's own files, excluding "
+        "its parents. `backup restore --until` accepts any time from TIMESTAMP to LOG UNTIL.",
+    .examples = "  lightcone backup list /srv/backups\n",
+    .operand_min = 1,
+    .operand_max = 1,
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run,
+};

@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "create",
+    srcs = glob(["*.c"]),
+    hdrs = ["backup_create.h"],
+    visibility = ["//api/tools:users"],
+    deps = [
+        "//api/toolkit/base",
+        "//api/toolkit/session",
+        "//api/tools/backup/format",
+        "//api/tools/backup/live",
+        "//dataplane/base",
+        "//dataplane/hlc",
+        "//dataplane/shard",
+        "//txn/command",
+    ],
+)

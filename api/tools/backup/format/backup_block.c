@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+// Rows are compressed, then encrypted. The CRC starts from the object's salt, so that even without
+// a key the first block of a misplaced object is refused.
+#include "api/client/admin.h"
+#include "api/toolkit/base/text.h"
+#include "api/tools/backup/format/backup_format.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/codec/codec.h"
+
+#include <zstd.h>
+
+void backup_row_encode(struct buf *out, const struct backup_row *row) {
+    struct codec_writer w;
+    codec_writer_init(&w, out);
+    const uint32_t ends = row->expires_at != 0 ? BACKUP_ENDS : 0;
+    const uint32_t stock = row->stock ? BACKUP_STOCK : 0;
+    if (row->state.size > 0) {
+        codec_put_u8(&w, BACKUP_STATE);
+        codec_put_slice(&w, row->state);
+    }
+    codec_put_u8(&w, row->gone ? BACKUP_GONE : (uint8_t)(row->type | ends | stock));
+    codec_put_slice(&w, row->key);
+    codec_put_varint(&w, row->version);
+    codec_put_slice(&w, row->value);
+    if (ends != 0) { codec_put_varint(&w, row->expires_at); }
+    if (w.status != STATUS_OK) { FATAL("out of memory"); }
+}
+
+void backup_row_decode(struct codec_reader *r, struct backup_row *out) {
+    *out = (struct backup_row){0};
+    uint8_t type = codec_get_u8(r);
+    if (type == BACKUP_STATE) {
+        out->state = codec_get_slice(r, BACKUP_BLOCK_SIZE_MAX);
+        type = codec_get_u8(r);
+    }
+    out->gone = type == BACKUP_GONE;
+    out->type = out->gone ? 0 : type & ~(uint32_t)(BACKUP_ENDS | BACKUP_STOCK);
+    out->stock = !out->gone && (type & BACKUP_STOCK) != 0;
+    out->key = codec_get_slice(r, BACKUP_BLOCK_SIZE_MAX);
+    out->version = codec_get_varint(r);
+    out->value = codec_get_slice(r, BACKUP_BLOCK_SIZE_MAX);
+    if (!out->gone && (type & BACKUP_ENDS) != 0) { out->expires_at = codec_get_varint(r); }
+    if (out->key.size == 0 || out->type > LC_RECORD || (out->stock && out->type != LC_COUNTER)) {
+        codec_fail(r);
+    }
+}
+
+void backup_codec_init(struct backup_codec *self, const struct backup_manifest *backup,
+                       size_t place, const char *salt) {
+    char context[BACKUP_ID_SIZE + TEXT_SIZE];
+    *self = (struct backup_codec){.compressed = backup->compressed,
+                                  .encrypted = backup->store->key.size > 0,
+                                  .crc = crc32c_extend(0, slice_from_string(salt))};
+    (void)snprintf(context, sizeof(context), "%s/%zu", backup->id, place + 1);
+    if (self->encrypted) { backup_cipher_init(&self->cipher, &backup->store->key, salt, context); }
+}
+
+static struct slice compress(struct slice rows, struct buf *out) {
+    const size_t bound = ZSTD_compressBound(rows.size);
+    if (buf_reserve(out, bound) != STATUS_OK) { FATAL("out of memory"); }
+    const size_t size =
+        ZSTD_compress(buf_room(out, bound), bound, rows.data, rows.size, ZSTD_CLEVEL_DEFAULT);
+    if (ZSTD_isError(size)) { FATAL("zstd: %s", ZSTD_getErrorName(size)); }
+    buf_filled(out, size);
+    return buf_slice(out);
+}
+
+static enum status decompress(struct slice frame, struct buf *out) {
+    const unsigned long long size = ZSTD_getFrameContentSize(frame.data, frame.size);
+    if (size == 0 || size > BACKUP_BLOCK_SIZE_MAX) { return STATUS_CORRUPT; }  // or an error code
+    if (buf_reserve(out, size) != STATUS_OK) { FATAL("out of memory"); }
+    if (ZSTD_decompress(buf_room(out, size), size, frame.data, frame.size) != size) {
+        return STATUS_CORRUPT;
+    }
+    buf_filled(out, size);
+    return STATUS_OK;
+}
+
+void backup_block_encode(struct backup_codec *self, struct slice rows, struct buf *out) {
+    static const uint8_t head[BACKUP_BLOCK_HEAD_SIZE];
+    struct buf scratch;
+    buf_init(&scratch, TEXT_BUF_MAX);
+    buf_reset(out);
+    text_add(out, slice_make(head, sizeof(head)));
+    if (self->compressed) { rows = compress(rows, &scratch); }
+    if (self->encrypted) {
+        backup_cipher_encrypt(&self->cipher, rows, out);
+    } else {
+        text_add(out, rows);
+    }
+    const struct slice body = slice_make(out->data + sizeof(head), out->size - sizeof(head));
+    codec_store_u64(out->data, body.size | (uint64_t)crc32c_extend(self->crc, body) << 32);
+    buf_deinit(&scratch);
+}
+
+enum status backup_block_decode(struct backup_codec *self, struct slice block, struct buf *out) {
+    struct codec_reader reader;
+    codec_reader_init(&reader, block);
+    const uint32_t size = codec_get_u32(&reader);
+    const uint32_t crc = codec_get_u32(&reader);
+    struct slice body = codec_get_raw(&reader, size);
+    buf_reset(out);
+    if (codec_finish(&reader) != STATUS_OK || crc32c_extend(self->crc, body) != crc) {
+        return STATUS_CORRUPT;
+    }
+    enum status st = STATUS_OK;
+    struct buf scratch;
+    buf_init(&scratch, TEXT_BUF_MAX);
+    if (self->encrypted) {
+        st = backup_cipher_decrypt(&self->cipher, body, &scratch);
+        body = buf_slice(&scratch);
+    }
+    if (st == STATUS_OK && self->compressed) {
+        st = decompress(body, out);
+    } else if (st == STATUS_OK) {
+        text_add(out, body);
+    }
+    buf_deinit(&scratch);
+    return st;
+}

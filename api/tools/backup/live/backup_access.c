@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/toolkit/session/operation.h"
+#include "api/tools/backup/format/backup_format.h"
+#include "api/tools/backup/live/backup_live.h"
+#include "dataplane/base/cluster_version.h"
+#include "dataplane/shard/shard_home.h"
+
+enum status backup_grants_read(const struct session *session, json_t *grants, struct err *err) {
+    ARENA_SCOPE;
+    if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return STATUS_OK; }
+    Lightcone__V1__GrantListResponse *list = CALL(session, GrantList, NULL, err, BACKUP_CATALOG);
+    if (list == NULL) { return err->status; }
+    for (size_t i = 0; i < list->n_grants; i++) {
+        const Lightcone__V1__Grant *it = list->grants[i];
+        if (shard_keyspace_serial(it->keyspace_id) != shard_keyspace_serial(session->keyspace)) {
+            continue;
+        }
+        json_t *prefix = backup_json_from_bytes(slice_make(it->prefix.data, it->prefix.len));
+        (void)json_array_append_new(grants, json_pack("{s:s,s:i,s:o}", "user", it->user, "role",
+                                                      (int)it->role, "prefix", prefix));
+    }
+    return STATUS_OK;
+}
+
+enum status backup_rules_read(const struct session *session, struct backup_rules *out,
+                              struct err *err) {
+    ARENA_SCOPE;
+    *out = (struct backup_rules){.none_removed = true};
+    if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return STATUS_OK; }
+    const Lightcone__V1__GrantListResponse *list =
+        CALL(session, GrantList, NULL, err, BACKUP_RETRY, .freshness = CALL_NEEDS_FRESH);
+    if (list == NULL) { return err->status; }
+    out->changed = list->auth_version != 0;
+    out->none_removed = list->none_removed || !out->changed;
+    return STATUS_OK;
+}
+
+enum status backup_grants_add(const struct session *session, const json_t *grants,
+                              const char *keyspace, struct err *err) {
+    char by[OPERATION_BY_SIZE];
+    enum status st = STATUS_OK;
+    operation_name_operator(by);
+    if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return st; }  // it has no users
+    for (size_t i = 0; i < json_array_size(grants) && st == STATUS_OK; i++) {
+        const json_t *it = json_array_get(grants, i);
+        struct bytes *prefix = backup_json_bytes(json_object_get(it, "prefix"));
+        Lightcone__V1__GrantAddRequest request = LIGHTCONE__V1__GRANT_ADD_REQUEST__INIT;
+        request.user = (char *)backup_json_text(it, "user");
+        request.role = (Lightcone__V1__Role)backup_json_number(it, "role");
+        request.prefix = (ProtobufCBinaryData){prefix->size, prefix->data};
+        request.by = by;
+        if (request.role <= LIGHTCONE__V1__ROLE__ROLE_WRITER) {
+            request.keyspace = (char *)keyspace;
+        }
+        st = CALL_STATUS(session, GrantAdd, &request, err, BACKUP_RETRY);
+        bytes_unref(prefix);
+    }
+    return st;
+}
+
+enum status backup_tokens_read(const struct session *session, json_t *tokens, struct err *err) {
+    ARENA_SCOPE;
+    Lightcone__V1__TokenListRequest request = LIGHTCONE__V1__TOKEN_LIST_REQUEST__INIT;
+    request.hashes = true;
+    Lightcone__V1__TokenListResponse *list =
+        CALL(session, TokenList, &request, err, BACKUP_CATALOG);
+    if (list == NULL) { return err->status; }
+    for (size_t i = 0; i < list->n_tokens; i++) {
+        const Lightcone__V1__Token *it = list->tokens[i];
+        json_t *hash = backup_json_from_bytes(slice_make(it->sha256.data, it->sha256.len));
+        (void)json_array_append_new(
+            tokens,
+            json_pack("{s:o,s:s,s:o,s:o}", "id", backup_json_from_number(it->id), "user", it->user,
+                      "expires", backup_json_from_number(it->expires), "sha256", hash));
+    }
+    return STATUS_OK;
+}
+
+static enum status add_token(const struct session *session, const json_t *saved, struct err *err) {
+    char by[OPERATION_BY_SIZE];
+    struct bytes *hash = backup_json_bytes(json_object_get(saved, "sha256"));
+    Lightcone__V1__Token token = LIGHTCONE__V1__TOKEN__INIT;
+    Lightcone__V1__TokenCreateRequest request = LIGHTCONE__V1__TOKEN_CREATE_REQUEST__INIT;
+    operation_name_operator(by);
+    token.id = backup_json_number(saved, "id");
+    token.user = (char *)backup_json_text(saved, "user");
+    token.expires = backup_json_number(saved, "expires");
+    token.sha256 = (ProtobufCBinaryData){hash->size, hash->data};
+    token.by = by;
+    request.restore = &token;
+    const enum status st = CALL_STATUS(session, TokenCreate, &request, err, BACKUP_RETRY);
+    bytes_unref(hash);
+    return st == STATUS_ALREADY_EXISTS ? STATUS_OK : st;
+}
+
+static bool contains(const json_t *array, const json_t *item) {
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        if (json_equal(json_array_get(array, i), item)) { return true; }
+    }
+    return false;
+}
+
+enum status backup_grants_drop_removed(struct cli *cli, const struct session *session,
+                                       json_t *grants, struct err *err) {
+    json_t *held = json_array();
+    const enum status st = backup_grants_read(session, held, err);
+    for (size_t i = 0; i < json_array_size(grants) && st == STATUS_OK;) {
+        const json_t *it = json_array_get(grants, i);
+        if (contains(held, it)) {
+            i++;
+            continue;
+        }
+        cli_warn_always(cli,
+                        "warning: a saved grant of %s no longer exists, so it is not restored; see "
+                        "`lightcone grant add`",
+                        backup_json_text(it, "user"));
+        (void)json_array_remove(grants, i);
+    }
+    json_decref(held);
+    return st;
+}
+
+enum status backup_tokens_add(const struct session *session, const json_t *tokens, json_t *skipped,
+                              struct err *err) {
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < json_array_size(tokens) && st == STATUS_OK; i++) {
+        st = add_token(session, json_array_get(tokens, i), err);
+    }
+    json_t *held = json_array();
+    if (st == STATUS_OK) { st = backup_tokens_read(session, held, err); }
+    for (size_t i = 0; i < json_array_size(tokens) && st == STATUS_OK; i++) {
+        const json_t *it = json_array_get(tokens, i);
+        if (contains(held, it)) { continue; }
+        (void)json_array_append_new(skipped, json_pack("{s:I,s:s}", "id",
+                                                       (json_int_t)backup_json_number(it, "id"),
+                                                       "user", backup_json_text(it, "user")));
+    }
+    json_decref(held);
+    return st;
+}
+
+enum status backup_revocations_read(const struct session *session, json_t *object,
+                                    struct err *err) {
+    ARENA_SCOPE;
+    if (!backup_has_version(session, CLUSTER_VERSION_REVOCATION)) { return STATUS_OK; }
+    Lightcone__V1__RevocationListResponse *list =
+        CALL(session, RevocationList, NULL, err, BACKUP_CATALOG);
+    if (list == NULL) { return err->status == STATUS_NOT_SUPPORTED ? STATUS_OK : err->status; }
+    json_t *saved = cli_json_array(object, "revocations");
+    for (size_t i = 0; i < list->n_revocations; i++) {
+        const Lightcone__V1__Revocation *it = list->revocations[i];
+        (void)json_array_append_new(saved, json_pack("{s:s,s:s,s:I}", "subject", it->subject,
+                                                     "key_sha256", it->key_sha256, "older_than_s",
+                                                     (json_int_t)it->older_than_s));
+    }
+    return STATUS_OK;
+}
+
+enum status backup_revocations_add(const struct session *session, const json_t *revocations,
+                                   json_t *added, json_t *skipped, struct err *err) {
+    if (json_array_size(revocations) == 0) { return STATUS_OK; }
+    json_t *held = json_object();
+    enum status st = backup_revocations_read(session, held, err);
+    for (size_t i = 0; i < json_array_size(revocations) && st == STATUS_OK; i++) {
+        json_t *it = json_array_get(revocations, i);
+        if (contains(json_object_get(held, "revocations"), it)) { continue; }
+        Lightcone__V1__Revocation add = LIGHTCONE__V1__REVOCATION__INIT;
+        Lightcone__V1__CertRevokeRequest request = LIGHTCONE__V1__CERT_REVOKE_REQUEST__INIT;
+        add.subject = (char *)backup_json_text(it, "subject");
+        add.key_sha256 = (char *)backup_json_text(it, "key_sha256");
+        add.older_than_s = backup_json_number(it, "older_than_s");
+        request.add = &add;
+        st = backup_has_version(session, CLUSTER_VERSION_REVOCATION)
+                 ? CALL_STATUS(session, CertRevoke, &request, err, BACKUP_RETRY)
+                 : err_set(err, STATUS_FAILED_PRECONDITION, "it requires cluster version 12");
+        if (st == STATUS_OK) { (void)json_array_append(added, it); }
+        if (st != STATUS_FAILED_PRECONDITION && st != STATUS_RESOURCE_EXHAUSTED) { continue; }
+        st = STATUS_OK;
+        it = json_copy(it);
+        cli_json_string(it, "reason", err->message);
+        (void)json_array_append_new(skipped, it);
+    }
+    json_decref(held);
+    return st;
+}

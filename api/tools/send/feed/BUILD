@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "feed",
+    srcs = glob(["*.c"]) + ["feed_internal.h"],
+    hdrs = ["feed.h"],
+    visibility = ["//api/tools:users"],
+    deps = [
+        "//api/client",
+        "//api/proto:errors",
+        "//api/toolkit/base",
+        "//api/toolkit/session",
+        "//api/tools/send/sink",
+        "//dataplane/base",
+        "//dataplane/shard",
+        "//txn/command",
+    ],
+)

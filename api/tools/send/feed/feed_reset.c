@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// A reset takes the position back with the data, so the older files cannot show it.
+#include "api/client/epoch.h"
+#include "api/proto/errors.h"
+#include "api/toolkit/base/arena.h"
+#include "api/toolkit/base/interrupt.h"
+#include "api/toolkit/base/retry.h"
+#include "api/toolkit/base/text.h"
+#include "api/tools/send/feed/feed_internal.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+// --- A reset that the destination reveals
+
+// The text belongs to the arena.
+static const char *stream_of(const struct feed_record *self) {
+    return arena_format("%016" PRIx64 "-%" PRIx64, self->origin, self->started);
+}
+
+void feed__add_origin(const struct feed_record *self, json_t *event) {
+    ARENA_SCOPE;
+    cli_json_string(event, "stream", stream_of(self));
+    cli_json_string(event, "epoch",
+                    arena_format("%" PRIu64, lc_client_epoch(self->follower.session->client)));
+}
+
+static const char *text_in(const json_t *event, const char *name) {
+    const char *text = json_string_value(json_object_get(event, name));
+    return text != NULL ? text : "";
+}
+
+// Returns WRONG_CLUSTER after a reset. Copies of running nodes may keep the epoch, but a timestamp
+// is announced only once it is stored.
+static enum status check_event(const struct feed_record *self, const json_t *event,
+                               struct err *err) {
+    if (self->started != 0 && strcmp(text_in(event, "stream"), stream_of(self)) == 0 &&
+        strtoull(text_in(event, "timestamp"), NULL, 10) > self->saved) {
+        return STATUS_WRONG_CLUSTER;
+    }
+    return lc_client_check_epoch(self->follower.session->client,
+                                 strtoull(text_in(event, "epoch"), NULL, 10), err);
+}
+
+enum status feed__check_receiver(struct feed_record *self, struct sink *sink, struct err *err) {
+    ARENA_SCOPE;
+    if (sink->find_last == NULL) { return STATUS_OK; }
+    const char *member = arena_format("\"stream\":\"%016" PRIx64, self->origin);
+    struct buf last;
+    buf_init(&last, TEXT_BUF_MAX);
+    enum status st = sink->find_last(sink, slice_from_string(member), &last, err);
+    if (st == STATUS_OK && last.size > 0) {
+        json_t *event = json_loadb((const char *)last.data, last.size, 0, NULL);
+        st = check_event(self, event, err);
+        json_decref(event);
+    }
+    buf_deinit(&last);
+    if (st != STATUS_WRONG_CLUSTER) { return st; }
+    // This fails if another sender has taken over, and so may have written that event.
+    st = feed__advance(self, &(struct feed_position){FEED_RESET, .at = self->saved}, err);
+    return st == STATUS_OK ? err_set(err, STATUS_SNAPSHOT_TOO_OLD, FEED_RESET_TEXT) : st;
+}
+
+// --- A reset that a sender or a runner has outlived
+
+bool feed_mark_reset(struct cli *cli, const struct err *cause, const char *keyspace,
+                     const char *name) {
+    struct session fresh;
+    struct retry retry = {.cli = cli};
+    struct err err = {0};
+    if (strstr(cause->message, PROTO_RESET_MESSAGE) == NULL ||
+        session_open(cli, &(struct session_options){.patient = true}, &fresh) != CLI_OK) {
+        return false;
+    }
+    while (!interrupt_came()) {
+        enum status st = lc_keyspace(fresh.client, keyspace, &fresh.keyspace, &err);
+        if (st == STATUS_OK) { st = feed__store_reset(&fresh, name, &err); }
+        if (!retry_is_transient(st)) { break; }
+        retry_pause(&retry, &err);
+    }
+    retry_deinit(&retry);
+    session_close(&fresh);
+    return true;
+}
