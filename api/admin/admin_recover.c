@@ -2,17 +2,11 @@
 // admin_recover.c - a shard without a majority is recovered.
 //
 // A confirmation plans again, and proceeds only if the plan has the token that the operator saw.
-// Below cluster version 12 the planner is node_plan_legacy.c, and from then on node_plan.c.
 
 #include "api/admin/admin_keyspace.h"
 #include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
-
-struct recovering {
-    struct node_recover_call plan;  // first
-    struct admin_call *call;
-};
 
 static Lightcone__V1__ShardRecovery *recovery_of(struct admin_call *call,
                                                  const struct shard_recovery *recovery) {
@@ -33,40 +27,6 @@ Lightcone__V1__ShardRecovery *admin__recovery(struct admin_call *call,
     return shard_recovery_of(shard, &recovery) ? recovery_of(call, &recovery) : NULL;
 }
 
-static void reply(struct admin_call *call) {
-    const struct node_recover_call *plan = call->progress;
-    Lightcone__V1__ShardUnsafeRecoverResponse response =
-        LIGHTCONE__V1__SHARD_UNSAFE_RECOVER_RESPONSE__INIT;
-    response.recovery = recovery_of(call, &plan->order.recovery);
-    response.token = plan->token;
-    response.catalog_version = call->version;
-    response.remains = admin__alloc(call, plan->count * sizeof(Lightcone__V1__ShardRemains *));
-    for (uint32_t i = 0; i < plan->count; i++) {
-        const struct node_remains *remains = &plan->remains[i];
-        if (remains->incarnation == 0) { continue; }
-        Lightcone__V1__ShardRemains *out = ADMIN_NEW(call, shard_remains);
-        out->node = remains->node.v;
-        out->health = admin__health(remains->health);
-        out->last_term = remains->last_term;
-        out->last_index = remains->last_index;
-        out->commit = remains->commit;
-        response.remains[response.n_remains++] = out;
-    }
-    admin__reply(call, &response.base);
-}
-
-static void log_order(uint64_t shard, const Lightcone__V1__ShardRecovery *recovery) {
-    LOG_WARN("shard.unsafe_recovery", LOG_U64("shard", shard),
-             LOG_U64("survivor", recovery->survivor), LOG_U64("last", recovery->last_index),
-             LOG_STR("by", recovery->by), LOG_STR("reason", recovery->reason));
-}
-
-static void reply_ordered(struct admin_call *call) {
-    const struct catalog_recover *order = &((struct recovering *)call->progress)->plan.order;
-    log_order(order->shard.v, recovery_of(call, &order->recovery));
-    reply(call);
-}
-
 enum status admin__sign_recovery(struct admin_call *call, const char *by, const char *reason,
                                  struct shard_recovery *recovery, struct err *err) {
     if (reason[0] == '\0') {
@@ -78,40 +38,21 @@ enum status admin__sign_recovery(struct admin_call *call, const char *by, const 
     return admin__take_text("reason", reason, recovery->reason, sizeof(recovery->reason), err);
 }
 
-static enum status confirm(struct recovering *self, struct err *err) {
-    struct admin_call *call = self->call;
-    const Lightcone__V1__ShardUnsafeRecoverRequest *request = (const void *)call->request;
-    struct shard_recovery *recovery = &self->plan.order.recovery;
-    if (request->confirm != self->plan.token) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, "the plan has changed; review it again");
+bool admin__take_gone(struct admin_call *call, const uint32_t *nodes, size_t count,
+                      struct catalog_gone *out) {
+    if (count > CATALOG_NODES_MAX) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "gone", "at most 64 nodes are allowed");
+        return false;
     }
-    const enum status st = admin__sign_recovery(call, request->by, request->reason, recovery, err);
-    if (st != STATUS_OK) { return st; }
-    recovery->since = hlc_from_wall(node_core_wall_us(admin__core(call)));
-    struct codec_writer w;
-    codec_writer_init(&w, &call->payload);
-    catalog_recover_encode(&w, &self->plan.order);
-    ASSERT(w.status == STATUS_OK);
-    admin__change(call, reply_ordered);
-    return STATUS_OK;
+    for (out->count = 0; out->count < count; out->count++) {
+        out->nodes[out->count].v = nodes[out->count];
+    }
+    return true;
 }
 
-static void planned(struct node_recover_call *plan, enum status st, const char *text) {
-    struct recovering *self = (struct recovering *)plan;
-    const Lightcone__V1__ShardUnsafeRecoverRequest *request = (const void *)self->call->request;
-    struct err err;
-    if (st != STATUS_OK) {
-        admin__fail(self->call, st, NULL, text);
-    } else if (request->confirm == 0) {
-        reply(self->call);
-    } else if (confirm(self, &err) != STATUS_OK) {
-        admin__fail(self->call, err.status, NULL, err.message);
-    }
-}
+// --- ShardUnsafeRecover ---
 
-// --- From every survivor ---
-
-struct salvaging {
+struct recovering {
     struct node_plan plan;  // first
     struct admin_call *call;
     Lightcone__V1__ShardUnsafeRecoverResponse response;
@@ -129,7 +70,7 @@ static const struct node_range *main_range(const struct node_plan *plan) {
     return found;
 }
 
-static void add_replicas(struct salvaging *self, struct shard_id shard) {
+static void add_replicas(struct recovering *self, struct shard_id shard) {
     const struct node_inventory *all = &self->plan.inventory;
     Lightcone__V1__ShardUnsafeRecoverResponse *response = &self->response;
     response->remains =
@@ -148,7 +89,7 @@ static void add_replicas(struct salvaging *self, struct shard_id shard) {
     }
 }
 
-static void describe_plan(struct salvaging *self) {
+static void describe_plan(struct recovering *self) {
     const struct node_plan *plan = &self->plan;
     const struct node_range *range = main_range(plan);
     Lightcone__V1__ShardUnsafeRecoverResponse *out = &self->response;
@@ -172,15 +113,18 @@ static void describe_plan(struct salvaging *self) {
     }
 }
 
-static void reply_salvaged(struct admin_call *call) {
-    struct salvaging *self = call->progress;
-    log_order(self->plan.shard.v, self->response.recovery);
+static void reply_recovered(struct admin_call *call) {
+    struct recovering *self = call->progress;
+    const Lightcone__V1__ShardRecovery *recovery = self->response.recovery;
+    LOG_WARN("shard.unsafe_recovery", LOG_U64("shard", self->plan.shard.v),
+             LOG_U64("survivor", recovery->survivor), LOG_U64("last", recovery->last_index),
+             LOG_STR("by", recovery->by), LOG_STR("reason", recovery->reason));
     self->response.catalog_version = call->version;
     admin__reply(call, &self->response.base);
 }
 
-static void salvage_planned(struct node_plan *plan, enum status st, const char *text) {
-    struct salvaging *self = (struct salvaging *)plan;
+static void planned(struct node_plan *plan, enum status st, const char *text) {
+    struct recovering *self = (struct recovering *)plan;
     struct admin_call *call = self->call;
     const Lightcone__V1__ShardUnsafeRecoverRequest *request = (const void *)call->request;
     if (st == STATUS_OK && plan->confirms && request->confirm != plan->token) {
@@ -196,21 +140,27 @@ static void salvage_planned(struct node_plan *plan, enum status st, const char *
     if (st != STATUS_OK) {
         admin__fail(call, st, NULL, text);
     } else if (plan->confirms) {
-        admin__change(call, reply_salvaged);
+        admin__change(call, reply_recovered);
     } else {
         admin__reply(call, &self->response.base);
     }
 }
 
-static void salvage(struct admin_call *call, const struct catalog_gone *gone) {
+void admin__shard_unsafe_recover(struct admin_call *call) {
     const Lightcone__V1__ShardUnsafeRecoverRequest *request = (const void *)call->request;
-    struct salvaging *self = admin__alloc(call, sizeof(*self));
-    *self = (struct salvaging){
-        {{request->shard}, *gone, request->confirm != 0, .done = salvage_planned},
-        call,
-        LIGHTCONE__V1__SHARD_UNSAFE_RECOVER_RESPONSE__INIT};
+    struct recovering *self = admin__alloc(call, sizeof(*self));
+    *self =
+        (struct recovering){{{request->shard}, .confirms = request->confirm != 0, .done = planned},
+                            call,
+                            LIGHTCONE__V1__SHARD_UNSAFE_RECOVER_RESPONSE__INIT};
     struct shard_recovery *signature = &self->plan.signature;
     struct err err = {0};
+    if (!admin__take_gone(call, request->gone, request->n_gone, &self->plan.gone)) { return; }
+    if (shard_id_equal(self->plan.shard, SHARD_CATALOG)) {
+        admin__fail(call, STATUS_FAILED_PRECONDITION, NULL,
+                    "this is the catalog: see `lightcone help cluster unsafe-recover`");
+        return;
+    }
     if (self->plan.confirms) {
         const enum status st =
             admin__sign_recovery(call, request->by, request->reason, signature, &err);
@@ -219,36 +169,4 @@ static void salvage(struct admin_call *call, const struct catalog_gone *gone) {
     }
     call->progress = self;
     node_core_plan(admin__core(call), &self->plan);
-}
-
-// --- The call ---
-
-bool admin__take_gone(struct admin_call *call, const uint32_t *nodes, size_t count,
-                      struct catalog_gone *out) {
-    if (count > CATALOG_NODES_MAX) {
-        admin__fail(call, STATUS_INVALID_ARGUMENT, "gone", "at most 64 nodes are allowed");
-        return false;
-    }
-    for (out->count = 0; out->count < count; out->count++) {
-        out->nodes[out->count].v = nodes[out->count];
-    }
-    return true;
-}
-
-void admin__shard_unsafe_recover(struct admin_call *call) {
-    const Lightcone__V1__ShardUnsafeRecoverRequest *request = (const void *)call->request;
-    struct recovering *self = admin__alloc(call, sizeof(*self));
-    if (!admin__take_gone(call, request->gone, request->n_gone, &self->plan.order.gone)) { return; }
-    call->version = 0;
-    if (request->shard != SHARD_CATALOG.v &&
-        catalog_cluster_version(node_core_catalog(admin__core(call))) >=
-            CLUSTER_VERSION_RANGE_RECOVERY) {
-        salvage(call, &self->plan.order.gone);
-        return;
-    }
-    self->call = call;
-    self->plan.order.shard.v = request->shard;
-    self->plan.done = planned;
-    call->progress = self;
-    node_core_plan_recovery(admin__core(call), &self->plan);
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The catalog guards what it can know. Which replica is best, and whether the lost nodes are
-// silent, the node that proposes has asked (controlplane/node/recovery/node_plan_legacy.c).
+// silent, the node that proposes has asked (controlplane/node/recovery/node_plan.c).
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_quorum.h"

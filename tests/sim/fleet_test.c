@@ -8,11 +8,13 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/recovery/node_recovery.h"
+#include "dataplane/base/array.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_recover.h"
 #include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
+#include "tests/sim/fleet_recovery.h"
 
 #include <stdint.h>
 #include <stdio.h>
@@ -22,6 +24,7 @@
 enum { SHARD = CATALOG_FIRST_DATA_SHARD, SECOND = 1000 };
 
 static struct fleet *fleet;
+static struct fleet_plan plan;
 
 static void set(enum catalog_key key, uint64_t value) {
     struct codec_writer w = fleet_writer(fleet);
@@ -65,6 +68,7 @@ static int setup(void **state) {
 
 static int teardown(void **state) {
     (void)state;
+    fleet_plan_deinit(&plan);
     fleet_destroy(fleet);
     return 0;
 }
@@ -73,45 +77,24 @@ TEST_FIXTURE(setup, teardown);
 
 // --- Recovery ---
 
-static struct {
-    struct node_recover_call call;
-    bool ended;
-    enum status status;
-    char text[ERR_MESSAGE_SIZE];
-} plan;
-
-static void planned(struct node_recover_call *call, enum status status, const char *text) {
-    (void)call;
-    plan.ended = true;
-    plan.status = status;
-    (void)snprintf(plan.text, sizeof(plan.text), "%s", text);
-}
-
 // Plans on node 1. The second gone node may be 0.
-static void begin_plan(uint32_t first, uint32_t second) {
-    plan.call = (struct node_recover_call){
-        {{SHARD}, .gone = {second != 0 ? 2 : 1, {{first}, {second}}}}, .done = planned};
-    plan.ended = false;
-    node_core_plan_recovery(fleet->nodes[1].core, &plan.call);
+static enum status make_plan(uint32_t first, uint32_t second) {
+    const struct catalog_gone gone = {second != 0 ? 2 : 1, {{first}, {second}}};
+    return fleet_plan(fleet, 1, (struct shard_id){SHARD}, &gone, &plan);
 }
 
-static enum status make_plan(uint32_t first, uint32_t second) {
-    begin_plan(first, second);
-    while (!plan.ended) {
-        fleet_run(fleet, FLEET_STEP_MS);
-    }
-    return plan.status;
+static const struct node_copy *survivor(void) {
+    return fleet_plan_range(&plan, KEY)->copy;
 }
 
 static void expect_refusal(uint32_t first, uint32_t second, const char *words) {
     assert_int_equal(make_plan(first, second), STATUS_FAILED_PRECONDITION);
-    if (strstr(plan.text, words) == NULL) { fail_msg("\"%s\" lacks \"%s\"", plan.text, words); }
+    const char *text = plan.result.message;
+    if (strstr(text, words) == NULL) { fail_msg("\"%s\" lacks \"%s\"", text, words); }
 }
 
 static void confirm(void) {
-    struct codec_writer w = fleet_writer(fleet);
-    catalog_recover_encode(&w, &plan.call.order);
-    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    assert_int_equal(fleet_confirm(fleet, &plan), STATUS_OK);
 }
 
 static void expect_whole_again(uint64_t value) {
@@ -135,9 +118,9 @@ TEST(test_recovery_is_refused_with_its_cause) {
     fleet_run(fleet, 4 * SECOND);
     expect_refusal(6, 0, "node 5 does not answer");
     assert_int_equal(make_plan(5, 6), STATUS_OK);
-    const uint64_t token = plan.call.token;
+    const uint64_t token = plan.plan.token;
     assert_int_equal(make_plan(6, 5), STATUS_OK);
-    assert_int_equal(plan.call.token, token);
+    assert_int_equal(plan.plan.token, token);
     assert_null(shard_at(1)->recovery);
 }
 
@@ -152,7 +135,7 @@ TEST(test_recovery_loses_what_the_survivor_lacks) {
     fleet_run(fleet, 5 * SECOND);
     assert_int_equal(fleet_get(fleet, 1, KEY), UINT64_MAX);
     assert_int_equal(make_plan(5, 6), STATUS_OK);
-    assert_int_equal(plan.call.order.recovery.survivor.v, 4);
+    assert_int_equal(survivor()->node.v, 4);
     confirm();
     confirm();
     expect_whole_again(1);
@@ -222,8 +205,18 @@ TEST(test_recovery_follows_the_later_order) {
         fleet_run(fleet, FLEET_STEP_MS);
     }
     fleet->nodes[4].side = 1;
-    plan.call.order.recovery.epoch += SHARD_RECOVERY_LEAP;
-    confirm();
+    struct shard_recovery later;
+    assert_true(shard_recovery_is_pending(shard_at(1), &later));
+    later.epoch += SHARD_RECOVERY_LEAP;
+    struct shard_descriptor shard = *shard_at(1);  // keys are borrowed
+    shard.recovery = shard_recovery_record(&later);
+    struct shard_map *shards = shard_map_create();
+    (void)shard_map_put(shards, &shard);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_recover_ranges_encode(&w, fleet_catalog(fleet, 1), &plan.plan.gone, shards);
+    shard_map_destroy(shards);
+    bytes_unref(shard.recovery);
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
     fleet->nodes[4].side = 0;
     expect_whole_again(1);
 }
@@ -231,9 +224,7 @@ TEST(test_recovery_follows_the_later_order) {
 static bool a_learner_has_the_new_log(void) {
     for (uint32_t id = 1; id <= 3; id++) {
         const struct replica *replica = fleet_replica(fleet, id, SHARD);
-        if (replica != NULL && replica_last_term(replica) > plan.call.order.recovery.last_term) {
-            return true;
-        }
+        if (replica != NULL && replica_last_term(replica) > survivor()->last_term) { return true; }
     }
     return false;
 }
@@ -246,18 +237,26 @@ TEST(test_recovery_refuses_an_outdated_answer) {
     fleet_stop(fleet, 6);
     fleet_run(fleet, 4 * SECOND);
     assert_int_equal(make_plan(5, 6), STATUS_OK);
-    const struct node_remains outdated = plan.call.remains[plan.call.count - 1];
-    assert_int_equal(outdated.node.v, 4);
+    assert_int_equal(survivor()->node.v, 4);
     confirm();
     for (uint32_t ms = 0; !a_learner_has_the_new_log(); ms += FLEET_STEP_MS) {
         assert_true(ms < 10 * SECOND);
         fleet_run(fleet, FLEET_STEP_MS);
     }
-    begin_plan(5, 6);
-    plan.call.remains[plan.call.count++] = outdated;
+    struct node_copy outdated = *survivor();
+    bytes_ref(outdated.start);
+    bytes_ref(outdated.end);
+    bytes_ref(outdated.applied_end);
+    const struct catalog_gone gone = plan.plan.gone;
+    fleet_plan_start(fleet, 1, (struct shard_id){SHARD}, &gone, &plan);
+    struct node_inventory *inventory = &plan.plan.inventory;
+    ARRAY_RESERVE(inventory->copies, inventory->count, inventory->capacity, 1);
+    inventory->copies[inventory->count++] = outdated;
+    plan.plan.answers[plan.plan.answered.count] = (struct node_answer){.node = outdated.node};
+    plan.plan.answered.nodes[plan.plan.answered.count++] = outdated.node;
     fleet_run(fleet, 3 * SECOND);
-    assert_int_equal(plan.status, STATUS_FAILED_PRECONDITION);
-    assert_non_null(strstr(plan.text, "just changed"));
+    assert_int_equal(plan.result.status, STATUS_FAILED_PRECONDITION);
+    assert_non_null(strstr(plan.result.message, "just changed"));
     expect_whole_again(1);
 }
 

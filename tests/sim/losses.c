@@ -184,23 +184,8 @@ static void strike(struct sim_losses *self, const struct catalog *catalog) {
 
 // --- The recovery ---
 
-static void planned(struct node_recover_call *plan, enum status st, const char *text) {
+static void planned(struct node_plan *plan, enum status st, const char *text) {
     struct sim_losses *self = (struct sim_losses *)plan;
-    struct sim_node *planner = self->planner;
-    (void)text;
-    self->planner = NULL;
-    if (st != STATUS_OK) { return; }
-    SIM_NOTE(self->world, planner, SIM_TRACE_FAULT, "recover", plan->order.shard.v,
-             plan->order.recovery.survivor.v, plan->order.recovery.last_index);
-    struct codec_writer w = writer(self);
-    catalog_recover_encode(&w, &plan->order);
-    self->recoveries++;
-    propose(self, planner);
-}
-
-static void salvage_planned(struct node_plan *plan, enum status st, const char *text) {
-    struct sim_losses *self =
-        (struct sim_losses *)((char *)plan - offsetof(struct sim_losses, salvage));
     struct sim_node *planner = self->planner;
     (void)text;
     self->planner = NULL;
@@ -211,17 +196,6 @@ static void salvage_planned(struct node_plan *plan, enum status st, const char *
     codec_put_raw(&w, buf_slice(&plan->command));
     self->recoveries++;
     propose(self, planner);
-}
-
-static void start_plan(struct sim_losses *self, struct node_core *core) {
-    if (catalog_cluster_version(node_core_catalog(core)) < CLUSTER_VERSION_RANGE_RECOVERY) {
-        node_core_plan_recovery(core, &self->plan);
-        return;
-    }
-    node_plan_deinit(&self->salvage);
-    self->salvage =
-        (struct node_plan){self->plan.order.shard, self->plan.order.gone, .done = salvage_planned};
-    node_core_plan(core, &self->salvage);
 }
 
 // The planner also waits for a member that only the logs name, since it may have the longest one.
@@ -252,16 +226,17 @@ static void recover(struct sim_losses *self, const struct catalog *catalog) {
     }
     struct sim_node *planner = some_node(self);
     if (shard == NULL || !serves(planner)) { return; }
-    self->plan = (struct node_recover_call){.order = {shard->id}, .done = planned};
+    node_plan_deinit(&self->plan);
+    self->plan = (struct node_plan){shard->id, .done = planned};
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         const struct node_id node = catalog_node_at(catalog, i)->id;
         if (sim_world_node(self->world, node) == NULL && is_member(self->world, shard, node)) {
-            self->plan.order.gone.nodes[self->plan.order.gone.count++] = node;
+            self->plan.gone.nodes[self->plan.gone.count++] = node;
         }
     }
     self->planner = planner;
     self->planner_core = planner->core;
-    start_plan(self, planner->core);
+    node_core_plan(planner->core, &self->plan);
     sim_node_touch(planner);
 }
 
@@ -274,7 +249,7 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
     }
     const struct catalog *catalog = sim_newest_catalog(world);
     if (catalog == NULL || self->planner != NULL || self->call.active) { return; }
-    if (!sim_upgrade_has_reached(world, CLUSTER_VERSION_7)) { return; }
+    if (!sim_upgrade_has_reached(world, CLUSTER_VERSION_MIN)) { return; }
     if (!sim_losses_are_recovered(world)) {
         recover(self, catalog);
     } else if (!world->clients_stop && self->disasters < DISASTERS_MAX) {
@@ -406,7 +381,7 @@ static void await_erasure(struct sim_losses *self) {
 
 void sim_losses_erase(struct sim_losses *self) {
     const struct catalog *catalog = self->world->failed ? NULL : sim_newest_catalog(self->world);
-    if (catalog == NULL || catalog_cluster_version(catalog) < CLUSTER_VERSION_7) { return; }
+    if (catalog == NULL || catalog_cluster_version(catalog) < CLUSTER_VERSION_MIN) { return; }
     if (!self->world->plan.operates) { return; }  // it is the driver that erases
     SIM_NOTE(self->world, NULL, SIM_TRACE_PHASE, "erase", 0, 0, 0);
     sim_world_cancel(self->world, &self->step);
@@ -435,7 +410,7 @@ void sim_losses_init(struct sim_losses *self, struct sim_world *world) {
 void sim_losses_deinit(struct sim_losses *self) {
     sim_world_cancel(self->world, &self->step);
     sim_call_deinit(&self->call);
-    node_plan_deinit(&self->salvage);
+    node_plan_deinit(&self->plan);
 }
 
 void sim_losses_start(struct sim_losses *self) {

@@ -12,8 +12,7 @@
 #include "tests/sim/clients.h"
 
 struct sim_losses {
-    struct node_recover_call plan;  // first
-    struct node_plan salvage;       // from cluster version 12 on
+    struct node_plan plan;  // first
     struct sim_world *world;
     struct prng prng;
     struct sim_event step;

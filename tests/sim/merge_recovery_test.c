@@ -25,6 +25,7 @@
 enum { LEFT = CATALOG_FIRST_DATA_SHARD, RIGHT, OTHER, NODES = 5, SECOND = 1000, MERGE_STEPS = 12 };
 
 static struct fleet *fleet;
+static struct fleet_plan plan;
 
 static const struct shard_descriptor *listed(uint32_t node, uint64_t shard) {
     return catalog_shard(fleet_catalog(fleet, node), (struct shard_id){shard});
@@ -57,6 +58,7 @@ static void put_both(uint32_t through, uint64_t value) {
 
 static int teardown(void **state) {
     (void)state;
+    fleet_plan_deinit(&plan);
     if (fleet != NULL) { fleet_destroy(fleet); }
     fleet = NULL;
     return 0;
@@ -128,36 +130,21 @@ static void expect_healthy(uint64_t value) {
     put_both(1, value + 1);
 }
 
-// --- Shard recovery, as it is planned below cluster version 12 ---
-
-static struct plan {
-    struct node_recover_call call;
-    bool ended;
-    struct err result;
-} plan;
-
-static void on_planned(struct node_recover_call *call, enum status status, const char *text) {
-    (void)call;
-    plan.ended = true;
-    plan.result.status = status;
-    (void)snprintf(plan.result.message, sizeof(plan.result.message), "%s", text);
-}
+// --- Shard recovery ---
 
 static enum status plan_recovery(uint64_t shard, struct catalog_gone gone) {
-    plan = (struct plan){.call = {{{shard}, .gone = gone}, .done = on_planned}};
-    node_core_plan_recovery(fleet->nodes[2].core, &plan.call);
-    AWAIT(plan.ended)
-    return plan.result.status;
+    return fleet_plan(fleet, 2, (struct shard_id){shard}, &gone, &plan);
 }
 
 static const struct catalog_gone GONE = {2, {{4}, {5}}};
 
 static void recover(uint64_t shard) {
-    if (listed(2, shard) == NULL) { return; }
+    // The recovery of its neighbor may have replaced or recovered the shard already.
+    if (listed(2, shard) == NULL || listed(2, shard)->config_epoch >= SHARD_RECOVERY_LEAP) {
+        return;
+    }
     if (plan_recovery(shard, GONE) != STATUS_OK) { fail_msg("%s", plan.result.message); }
-    struct codec_writer w = fleet_writer(fleet);
-    catalog_recover_encode(&w, &plan.call.order);
-    OK(fleet_order(fleet, 2));
+    OK(fleet_confirm(fleet, &plan));
     fleet_run(fleet, 3 * SECOND);
 }
 
@@ -193,21 +180,23 @@ TEST(test_recovery_undoes_a_cede_that_no_node_has) {
     expect_healthy(1);
 }
 
-TEST(test_a_survivor_with_only_the_absorb_is_refused) {
+TEST(test_a_survivor_with_only_the_absorb_is_recovered) {
     begin();
     start_merge(RIGHT);
     AWAIT(replica_has_merge_ahead(fleet_replica(fleet, 1, LEFT)))
     lose_from(4, false);
-    expect_refusal(RIGHT, GONE, "missed a merge");
-    expect_refusal(LEFT, GONE, "no up-to-date replica of shard 17");
+    recover(RIGHT);
+    recover(LEFT);
+    expect_healthy(1);
 }
 
-TEST(test_a_survivor_without_a_reported_absorb_is_refused) {
+TEST(test_a_survivor_without_a_reported_absorb_is_recovered) {
     begin();
     start_merge(LEFT);
     AWAIT(listed(2, RIGHT) == NULL)
     lose_from(4, false);
-    expect_refusal(LEFT, GONE, "missed a split or a merge");
+    recover(LEFT);
+    expect_healthy(1);
 }
 
 // Node 4 has absorbed RIGHT but cannot report it, and node 1 still has a stale replica.
@@ -220,7 +209,7 @@ TEST(test_an_absorbed_shard_is_not_recovered) {
     AWAIT(fleet_replica(fleet, 4, RIGHT) == NULL)
     fleet_stop(fleet, 5);
     fleet_run(fleet, 4 * SECOND);
-    expect_refusal(RIGHT, (struct catalog_gone){1, {{5}}}, "node 4 has merged the shard");
+    expect_refusal(RIGHT, (struct catalog_gone){1, {{5}}}, "needs no recovery");
 }
 
 // --- Cluster rebuild ---

@@ -59,9 +59,6 @@ static bool may_be_last_copy(struct peers *peers, const struct replica *replica)
 
 const char *node_data_repair_obstacle(struct node_core *core) {
     const struct node_host *host = node_host(core);
-    if (!env_has_version(host->env, CLUSTER_VERSION_DATA_REPAIR)) {
-        return "the cluster version is below 12";
-    }
     // Only the catalog in its store shows that the recovery has finished.
     if (node_id_equal(host->recovery->order.recovery.survivor, host->id)) {
         return "the cluster was recovered from this node";

@@ -92,7 +92,7 @@ static struct successors successors_of(const struct node_core *core, struct shar
 
 bool node_last_copy_save(struct node_core *core, struct shard_id shard) {
     struct replica *replica = copy_of(core, shard);
-    if (replica == NULL || !env_has_version(node_host(core)->env, CLUSTER_VERSION_RANGE_RECOVERY) ||
+    if (replica == NULL ||
         !successors_of(core, shard_range_of(replica_descriptor(replica))).is_lost) {
         return true;
     }

@@ -149,8 +149,8 @@ static enum status check_members(const struct node_plan *self, struct err *err) 
 
 // Older answers would show no quorum, although the shard may have new voters by now. The catalog
 // itself rejects the plan if a recovery finishes after this check.
-enum status node_plan__check_fresh(const struct shard_descriptor *shard, uint64_t asked_version,
-                                   struct err *err) {
+static enum status check_fresh(const struct shard_descriptor *shard, uint64_t asked_version,
+                               struct err *err) {
     if (shard->map_version <= asked_version || shard->recovery == NULL ||
         shard_recovery_is_pending(shard, &(struct shard_recovery){0})) {
         return STATUS_OK;
@@ -166,7 +166,7 @@ static enum status check_ranges_fresh(const struct node_plan *self, struct err *
     for (const struct shard_descriptor *at = catalog_shard_holding(self->catalog, start);
          at != NULL && slice_compare(bytes_slice(at->start), end) < 0;
          at = catalog_right_neighbor(self->catalog, at)) {
-        const enum status st = node_plan__check_fresh(at, self->asked_version, err);
+        const enum status st = check_fresh(at, self->asked_version, err);
         if (st != STATUS_OK) { return st; }
     }
     return STATUS_OK;
@@ -383,7 +383,6 @@ static enum status check_shard(struct node_plan *self, struct err *err) {
     const enum status st = catalog_gone_check(catalog, &self->gone, err);
     if (st != STATUS_OK) { return st; }
     if (shard == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such shard"); }
-    ASSERT(catalog_cluster_version(catalog) >= CLUSTER_VERSION_RANGE_RECOVERY);
     ASSERT(shard->start != NULL);
     self->keyspace = shard_keyspace_of(bytes_slice(shard->start));
     return catalog_home_recovery_check(catalog, shard, err);
@@ -401,11 +400,6 @@ static enum status check_self(const struct node_plan *self, struct err *err) {
     if (self->resumes) { return STATUS_OK; }
     if (!node_recovery__may_order_rebuild(core)) {
         return REFUSE("a recovery is already in progress");
-    }
-    if (host->spoken_version < CLUSTER_VERSION_RANGE_RECOVERY) {
-        return REFUSE("a recovery upgrades the cluster to version %d: "
-                      "restart the node without dev_max_cluster_version",
-                      CLUSTER_VERSION_RANGE_RECOVERY);
     }
     if (node_host_clock_is_quarantined(core)) {
         return REFUSE("this node's clock is quarantined and would set the cluster time: correct it "

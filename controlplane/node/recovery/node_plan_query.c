@@ -11,6 +11,7 @@
 #include "dataplane/replica/replica_recover.h"
 
 enum { ROUND_NS = 250000000, ROUNDS_MAX = 8, RESULT_SIZE_MAX = 1024, CATALOG_SIZE_MAX = 32 << 20 };
+enum { QUESTION = 2, ANSWER = 3 };  // the first byte of PEER_RECOVER
 enum { REBUILDS = 1, QUARANTINED = 2 };
 
 // --- Answering ---
@@ -71,8 +72,7 @@ static enum status answer(struct node_core *self, struct node_id to, uint64_t id
     catalog_gone_decode(r, &gone);
     const enum status st = codec_finish(r);
     // A node that has just started has not opened its replicas yet, nor heard all that live.
-    if (st != STATUS_OK || node_host_catalog_is_dirty(self) || !node_host_is_current(self) ||
-        host->spoken_version < CLUSTER_VERSION_RANGE_RECOVERY) {
+    if (st != STATUS_OK || node_host_catalog_is_dirty(self) || !node_host_is_current(self)) {
         return st;
     }
     struct node_answer head;
@@ -83,7 +83,7 @@ static enum status answer(struct node_core *self, struct node_id to, uint64_t id
     struct codec_writer inner = codec_rewrite(&delta);
     if (catalog != NULL) { catalog_encode_delta(catalog, 0, &inner); }
     struct codec_writer w = codec_rewrite(host->scratch);
-    codec_put_u8(&w, NODE_PLAN_ANSWER);
+    codec_put_u8(&w, ANSWER);
     codec_put_varint(&w, id);
     codec_put_u32(&w, head.hears.v);
     codec_put_u8(&w, (head.rebuilds ? REBUILDS : 0) | (head.quarantined ? QUARANTINED : 0));
@@ -146,7 +146,7 @@ static uint32_t ask_missing(struct node_plan *self, bool send) {
     struct node_hearing hearing;
     node_health_hearing(core, &hearing);
     struct codec_writer w = codec_rewrite(host->scratch);
-    codec_put_u8(&w, NODE_PLAN_QUESTION);
+    codec_put_u8(&w, QUESTION);
     codec_put_varint(&w, self->id);
     codec_put_u32(&w, self->keyspace);
     catalog_gone_encode(&w, &self->gone);
@@ -232,18 +232,20 @@ static enum status take_answer(struct node_core *core, struct node_id from, uint
     return STATUS_OK;
 }
 
-enum status node_recovery__on_plan(struct node_core *self, struct node_id from, struct slice body) {
+enum status node_core__on_recover(struct node_core *self, struct node_id from, struct slice body) {
     struct codec_reader r;
     codec_reader_init(&r, body);
     const uint8_t kind = codec_get_u8(&r);
     const uint64_t id = codec_get_varint(&r);
-    if (r.status != STATUS_OK || kind > NODE_PLAN_ANSWER) { return STATUS_CORRUPT; }
-    return kind == NODE_PLAN_QUESTION ? answer(self, from, id, &r)
-                                      : take_answer(self, from, id, &r);
+    if (r.status != STATUS_OK || (kind != QUESTION && kind != ANSWER)) { return STATUS_CORRUPT; }
+    return kind == QUESTION ? answer(self, from, id, &r) : take_answer(self, from, id, &r);
 }
 
-void node_recovery__plans_end(struct node_core *self) {
-    while (node_host(self)->recovery->plans != NULL) {
-        end(node_host(self)->recovery->plans, STATUS_UNAVAILABLE, "the node is stopping");
+void node_core__recoveries_end(struct node_core *self) {
+    const struct node_host *host = node_host(self);
+    timer_stop(host->timers, &host->recovery->place_timer);
+    while (host->recovery->plans != NULL) {
+        end(host->recovery->plans, STATUS_UNAVAILABLE, "the node is stopping");
     }
+    timer_stop(host->timers, &host->recovery->rebuild.timer);
 }

@@ -17,26 +17,19 @@ struct node_rebuild {
 struct node_recovery {
     struct catalog_rebuild order;  // the latest durable one
     struct node_rebuild rebuild;
-    struct node_plan *plans;                 // in progress
-    struct node_recover_call *legacy_plans;  // likewise
+    struct node_plan *plans;  // in progress
     struct timer place_timer;
     uint64_t infer_due_ns;
 };
 
 // node_plan_query.c
-enum { NODE_PLAN_QUESTION = 2, NODE_PLAN_ANSWER };  // the first byte of PEER_RECOVER
 void node_plan__ask(struct node_plan *self);
 // Returns whether the node has neither answered nor been given up.
 bool node_plan__is_missing(const struct node_plan *self, const struct catalog *catalog,
                            struct node_id node);
-enum status node_recovery__on_plan(struct node_core *self, struct node_id from, struct slice body);
-void node_recovery__plans_end(struct node_core *self);
 
 // node_plan.c
 enum status node_plan__decide(struct node_plan *self, struct err *err);
-// Refuses if a recovery of the shard may have finished since that version of the catalog.
-enum status node_plan__check_fresh(const struct shard_descriptor *shard, uint64_t asked_version,
-                                   struct err *err);
 
 // node_rebuild.c
 bool node_recovery__may_order_rebuild(const struct node_core *self);

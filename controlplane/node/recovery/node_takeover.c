@@ -84,13 +84,10 @@ static enum status take_over(struct node_core *self, const struct shard_descript
                              uint64_t epoch) {
     struct node_inventory inventory = {0};
     struct commands commands = {0};
-    struct replica_takeover takeover = {.epoch = epoch};
     const struct node_copy *copy = node_inventory_take_one(&inventory, self, at->id);
-    if (env_has_version(node_host(self)->env, CLUSTER_VERSION_RANGE_RECOVERY)) {
-        if (copy->epoch < at->epoch) { reshape(self, at, copy, &commands); }
-        takeover =
-            (struct replica_takeover){epoch, copy->blocked_at, commands.count, commands.items};
-    }
+    if (copy->epoch < at->epoch) { reshape(self, at, copy, &commands); }
+    const struct replica_takeover takeover = {epoch, copy->blocked_at, commands.count,
+                                              commands.items};
     const enum status st = replica_table_go_alone(node_host(self)->table, at, &takeover);
     for (uint32_t i = 0; i < commands.count; i++) {
         buf_deinit(&commands.payloads[i]);
