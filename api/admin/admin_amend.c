@@ -105,12 +105,6 @@ void admin__outbox_amend(struct admin_call *call) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "amendment", "must be SKIP, BACK, DROP or BURY");
         return;
     }
-    if (kinds[kind] == COMMAND_BURY &&
-        catalog_cluster_version(node_core_catalog(admin__core(call))) < CLUSTER_VERSION_BURY) {
-        admin__fail(call, STATUS_FAILED_PRECONDITION, "amendment",
-                    "BURY requires cluster version 11: run `lightcone cluster upgrade`");
-        return;
-    }
     if (strlen(request->reason) > COMMAND_REASON_SIZE_MAX) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "reason", "too long");
         return;

@@ -105,7 +105,6 @@ static void reply(struct admin_call *call, const struct fence_result *result) {
 // A restore into new homes fences them to store its plan, and the old ones to copy their outboxes.
 static bool is_for_new_homes(const struct catalog *catalog, enum fence_goal goal,
                              uint32_t restore) {
-    if (catalog_cluster_version(catalog) < CLUSTER_VERSION_HOME_RESTORE) { return false; }
     if (goal != FENCE_RAISE || restore > SHARD_HOME_SERIAL_MAX) { return goal == FENCE_LIFT; }
     const struct catalog_keyspace *staging =
         catalog_keyspace_by_id(catalog, shard_home_keyspace(restore, 0));
@@ -131,14 +130,6 @@ static enum status take_request(struct admin_call *call, struct fence_config *ou
         return err_set(err, STATUS_INVALID_ARGUMENT, "action: unknown value");
     }
     out->goal = goals[request->action];
-    const uint32_t version =
-        out->goal == FENCE_FLOOR ? CLUSTER_VERSION_RETENTION : CLUSTER_VERSION_FENCE;
-    if (catalog_cluster_version(catalog) < version) {
-        return err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "%s requires cluster version %u: run `lightcone cluster upgrade`",
-            out->goal == FENCE_FLOOR ? "raising the GC threshold" : "an in-place restore", version);
-    }
     if (out->goal != FENCE_LOOK && shard_is_home(out->keyspace) &&
         !is_for_new_homes(catalog, out->goal, request->restore)) {
         return err_set(

@@ -171,18 +171,10 @@ void admin__key_history(struct admin_call *call) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "key", DATA_RESERVED_TEXT);
         return;
     }
-    const bool has_pages =
-        catalog_cluster_version(node_core_catalog(admin__core(call))) >= CLUSTER_VERSION_HISTORY;
-    if (!has_pages && (request->full || (request->before != 0 && request->before != UINT64_MAX))) {
-        admin__fail(call, STATUS_NOT_SUPPORTED, NULL,
-                    "older pages and whole values of the history require cluster version 12: "
-                    "upgrade all nodes and run `lightcone cluster upgrade`");
-        return;
-    }
     call->keyspace_id = keyspace->id;
     const struct command_versions versions = {
         .key = key,
-        .before = {has_pages ? request->before : 0},
+        .before = {request->before},
         .full = request->full != 0,
         .limit = request->limit == 0 ? HISTORY_DEFAULT : request->limit,
         .value_size_max =

@@ -50,8 +50,7 @@ static void mark_creation(struct admin_call *call) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     const struct catalog_keyspace *keyspace = keyspace_here(call);
     if (keyspace == NULL ||
-        admin__deleted_last(catalog, admin__base_name(call, keyspace)) == NULL ||
-        catalog_cluster_version(catalog) < CLUSTER_VERSION_FENCE) {
+        admin__deleted_last(catalog, admin__base_name(call, keyspace)) == NULL) {
         reply_created(call, NULL);
         return;
     }
@@ -139,9 +138,7 @@ uint32_t admin__unfit_nodes(struct admin_call *call, struct node_id out[CATALOG_
     struct node_core *core = admin__core(call);
     const struct catalog *catalog = node_core_catalog(core);
     const struct operations *operations = node_core_operations(core);
-    if (operations == NULL || catalog_cluster_version(catalog) < CLUSTER_VERSION_PLACED_CREATION) {
-        return 0;
-    }
+    if (operations == NULL) { return 0; }
     uint32_t count = 0;
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         const struct node_id node = catalog_node_at(catalog, i)->id;
@@ -209,12 +206,9 @@ static void split_for_text(struct admin_call *call, struct catalog_create_keyspa
 }
 
 // An explicit wish that cannot be met is left for catalog_creation_check.
-static uint8_t mode_of(struct admin_call *call,
-                       const Lightcone__V1__KeyspaceCreateRequest *request) {
+static uint8_t mode_of(const Lightcone__V1__KeyspaceCreateRequest *request) {
     if (request->etcd) { return SHARD_RECORD_TAG; }
-    const bool by_default =
-        !request->no_strict && !request->everywhere &&
-        catalog_cluster_version(node_core_catalog(admin__core(call))) >= CLUSTER_VERSION_STRICT;
+    const bool by_default = !request->no_strict && !request->everywhere;
     return request->strict || by_default ? SHARD_STRICT_TAG : 0;
 }
 
@@ -229,7 +223,7 @@ static void create(struct admin_call *call) {
             "a keyspace cannot both be strict and opt out; etcd keyspaces are always strict");
         return;
     }
-    command.mode = mode_of(call, request);
+    command.mode = mode_of(request);
     struct slice name = slice_from_string(request->name);
     if (name.size >= sizeof(command.name)) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "name", "the name is longer than 63 bytes");
@@ -259,9 +253,7 @@ static void create(struct admin_call *call) {
     if (st == STATUS_OK) { st = admin__take_options(request->options, &taken, &err); }
     command.options = taken.options;
     if (request->etcd && (taken.sets & CATALOG_ALTER_COMPACTION) == 0) {
-        command.options.manual_compaction =
-            catalog_cluster_version(node_core_catalog(admin__core(call))) >=
-            CLUSTER_VERSION_MANUAL_COMPACTION;
+        command.options.manual_compaction = true;
     }
     if (st == STATUS_OK && request->everywhere) {
         st = admin__take_homes(call, request->homes, command.homes, &err);

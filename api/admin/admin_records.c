@@ -7,23 +7,14 @@ static ProtobufCBinaryData binary(struct slice bytes) {
     return (ProtobufCBinaryData){bytes.size, (uint8_t *)bytes.data};
 }
 
-// Leaves out what an older client has not asked for.
-static enum status strip(const Lightcone__V1__RecordExportRequest *request, struct slice records,
-                         struct buf *out) {
+// A client of release 0.5 cannot decode the earlier periods of a requeued message.
+static enum status strip_periods(struct slice records, struct buf *out) {
     struct codec_reader r;
     struct codec_writer w = codec_rewrite(out);
-    uint8_t key[COMMAND_RECORD_KEY_SIZE_MAX];
-    uint8_t value[COMMAND_FACT_VALUE_SIZE_MAX];
     codec_reader_init(&r, records);
     for (struct command_record record; command_record_next(&r, &record);) {
         struct command_fact fact;
         if (command_fact_decode(&record, &fact) != STATUS_OK) { fact = (struct command_fact){0}; }
-        if (!request->origins && fact.origin.keyspace != 0) {
-            fact.origin = (struct command_origin){0};
-            record.key = command_fact_key(&fact, key);
-            record.value = command_fact_value(&fact, value);
-        }
-        if (request->earlier_periods) { fact.periods = SLICE_EMPTY; }
         command_record_encode_without_periods(&w, &record, &fact);
     }
     return r.status != STATUS_OK ? r.status : w.status;
@@ -39,10 +30,10 @@ static void exported(struct router_call *router, const struct router_result *res
     }
     Lightcone__V1__RecordExportResponse response = LIGHTCONE__V1__RECORD_EXPORT_RESPONSE__INIT;
     const Lightcone__V1__RecordExportRequest *request = (const void *)call->request;
-    const bool strips = !request->origins || !request->earlier_periods;
+    const bool strips = !request->earlier_periods;
     struct buf stripped;
     buf_init(&stripped, page.records.size + 1);
-    const enum status st = strips ? strip(request, page.records, &stripped) : STATUS_OK;
+    const enum status st = strips ? strip_periods(page.records, &stripped) : STATUS_OK;
     response.records = binary(strips ? buf_slice(&stripped) : page.records);
     response.resume = binary(page.next);
     response.inexact = page.inexact;
@@ -110,21 +101,16 @@ static bool has_topics(const struct catalog_keyspace *keyspace, struct slice rec
     return true;
 }
 
-// Returns why older nodes could not store one of the records, or NULL.
-static const char *find_too_new(struct slice records, uint32_t version) {
+static bool has_periods(struct slice records) {
     struct codec_reader r;
     codec_reader_init(&r, records);
     for (struct command_record record; command_record_next(&r, &record);) {
         struct command_fact fact;
-        if (command_fact_decode(&record, &fact) != STATUS_OK) { continue; }
-        if (fact.origin.keyspace != 0 && version < CLUSTER_VERSION_OUTCOME_ORIGIN) {
-            return "restored outcomes require cluster version 12: run `lightcone cluster upgrade`";
-        }
-        if (fact.periods.size > 0 && version < CLUSTER_VERSION_REQUEUES) {
-            return "earlier periods require cluster version 14: run `lightcone cluster upgrade`";
+        if (command_fact_decode(&record, &fact) == STATUS_OK && fact.periods.size > 0) {
+            return true;
         }
     }
-    return NULL;
+    return false;
 }
 
 void admin__record_import(struct admin_call *call) {
@@ -139,16 +125,16 @@ void admin__record_import(struct admin_call *call) {
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);
     command_import_encode(&w, &import);
-    const char *too_new =
-        find_too_new(import.records, catalog_cluster_version(node_core_catalog(admin__core(call))));
+    const uint32_t version = catalog_cluster_version(node_core_catalog(admin__core(call)));
     if (w.status != STATUS_OK ||
         command_import_decode(buf_slice(&call->payload), &import) != STATUS_OK) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "records",
                     "expected at most 4096 records as of `at`, totaling less than 1 MiB");
     } else if (!has_topics(keyspace, import.records)) {
         admin__not_found(call, "records", "topic", "");
-    } else if (too_new != NULL) {
-        admin__fail(call, STATUS_FAILED_PRECONDITION, "records", too_new);
+    } else if (version < CLUSTER_VERSION_REQUEUES && has_periods(import.records)) {
+        admin__fail(call, STATUS_FAILED_PRECONDITION, "records",
+                    "earlier periods require cluster version 14: run `lightcone cluster upgrade`");
     } else {
         admin__read(call, COMMAND_IMPORT, key, imported);
     }

@@ -129,11 +129,6 @@ static enum status take_backup(struct admin_call *call, struct command_retain *o
     if (request->ttl_ms > COMMAND_BACKUP_AGE_US_MAX / 1000) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "ttl_ms: must be at most 366 days");
     }
-    if (catalog_cluster_version(node_core_catalog(admin__core(call))) <
-        CLUSTER_VERSION_BACKUP_ALERT) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "backup: requires cluster version 12: run `lightcone cluster upgrade`");
-    }
     *out = (struct command_retain){COMMAND_RETAIN_BACKUP,
                                    {request->backup->saved},
                                    request->backup->id,
@@ -189,17 +184,7 @@ void admin__shard_retain(struct admin_call *call) {
                                                    : take_order(request, &order, &err);
     if (admin__failed(call, st, &err)) { return; }
     if (request->pin != NULL && admin__refuse_initializing(call, keyspace)) { return; }
-    if (order.effects && catalog_cluster_version(node_core_catalog(admin__core(call))) <
-                             CLUSTER_VERSION_BACKUP_RECORDS) {
-        admin__fail(
-            call, STATUS_FAILED_PRECONDITION, "effects",
-            "pinning outbox messages requires cluster version 11: run `lightcone cluster upgrade`");
-        return;
-    }
-    if (catalog_cluster_version(node_core_catalog(admin__core(call))) >=
-        CLUSTER_VERSION_PIN_RENEWAL) {
-        order.until_min.v = request->until_min;
-    }
+    order.until_min.v = request->until_min;
     send_order(call, &order, key, on_answer);
 }
 

@@ -104,7 +104,6 @@ static void record(const struct operations *self, const struct shard_descriptor 
 }
 
 void operations__record_peaks(struct operations *self) {
-    if (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_SHARD_MERGES) { return; }
     struct operations_cold *cold = &self->cold;
     const int64_t window_ns = operations__setting_ns(self, CATALOG_KEY_RANGES_COLD_MS);
     const int64_t period = self->now_ns / (window_ns / PERIODS);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A heartbeat is the node's health, then three lists, each behind its count. The load may follow,
-// and then the affinity.
+// A heartbeat is the node's health, then three lists, each behind its count. The load and the
+// affinity may follow.
 #include "controlplane/operations/operations_heartbeat.h"
 
 #include <string.h>
@@ -50,8 +50,10 @@ void operations_heartbeat_encode(struct codec_writer *w, const struct operations
         codec_put_varint(w, self->steps[i].shard.v);
         codec_put_slice(w, slice_from_string(self->steps[i].text));
     }
-    if (self->has_load) { encode_load(w, self); }
-    if (self->has_affinity) { encode_affinity(w, self); }
+    if (self->has_load) {
+        encode_load(w, self);
+        encode_affinity(w, self);
+    }
 }
 
 static uint32_t get_up_to(struct codec_reader *r, uint32_t max) {
@@ -109,8 +111,9 @@ enum status operations_heartbeat_decode(struct slice body, struct operations_hea
         out->steps[i].text[text.size] = '\0';
     }
     out->has_load = codec_remaining(&r) > 0;
-    if (out->has_load) { decode_load(&r, out); }
-    out->has_affinity = codec_remaining(&r) > 0;
-    if (out->has_affinity) { decode_affinity(&r, out); }
+    if (out->has_load) {
+        decode_load(&r, out);
+        decode_affinity(&r, out);
+    }
     return codec_finish(&r);
 }

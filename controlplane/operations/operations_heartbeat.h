@@ -12,8 +12,8 @@ enum operations_sickness {
     OPERATIONS_SICK_DISK,
     OPERATIONS_SICK_LOOP,
     OPERATIONS_SICK_CLOCK,
-    OPERATIONS_SICK_CORRUPT,  // needs CLUSTER_VERSION_LOG_REPAIR
-    OPERATIONS_SICK_BALLAST,  // full, with no space for deletes; needs CLUSTER_VERSION_LOW_BALLAST
+    OPERATIONS_SICK_CORRUPT,
+    OPERATIONS_SICK_BALLAST,  // full, with no space for deletes
     OPERATIONS_SICKNESS_COUNT
 };
 
@@ -26,8 +26,7 @@ struct operations_health {
     uint32_t replicas;  // that are open there, and its remnants
 };
 
-// A node below its disk reserve reports that it is unhealthy and has no space, which nodes of every
-// release act on.
+// A node below its disk reserve reports that it is unhealthy and has no space.
 static inline bool operations_is_full(const struct operations_health *health) {
     return health->sickness != OPERATIONS_WELL && health->free_percent == 0;
 }
@@ -60,9 +59,8 @@ struct operations_heartbeat {
         uint32_t mib;  // with the receipts of transactions
         // The rest is sent only with `has_load`.
         uint32_t rate;
-        uint64_t size;   // in bytes, without receipts
-        uint64_t epoch;  // in which both were measured; 0 = not measured yet
-        // These are sent only with `has_affinity`.
+        uint64_t size;                   // in bytes, without receipts
+        uint64_t epoch;                  // in which both were measured; 0 = not measured yet
         double rates[HEAT_CLASS_COUNT];  // the parts of `rate`, to a hundredth
         struct shard_id partner;         // 0 = cross-shard commits are a minor cost
     } sizes[OPERATIONS_SIZES_MAX];       // of shards that it leads, in turn
@@ -71,9 +69,8 @@ struct operations_heartbeat {
         struct shard_id shard;
         char text[OPERATIONS_STEP_SIZE];
     } steps[OPERATIONS_STEPS_MAX];  // of shards that it leads and whose members are changing
-    bool has_load;                  // needs CLUSTER_VERSION_SHARD_LOAD
+    bool has_load;                  // false in the extra heartbeat that reports a change of health
     struct operations_load load;
-    bool has_affinity;           // needs CLUSTER_VERSION_AFFINITY
     struct shard_id load_split;  // the right half of its latest split by load; 0 = none
 };
 

@@ -121,7 +121,6 @@ uint32_t operations_prominent(const struct operations *self,
 
 void operations_report_load(const struct operations *self, struct operations_heartbeat *beat) {
     beat->has_load = true;
-    beat->has_affinity = catalog_cluster_version(self->catalog) >= CLUSTER_VERSION_AFFINITY;
     beat->load_split = self->load_split;
     beat->load = (struct operations_load){.busy = rounded(self->busy.value),
                                           .requests = rounded(self->requests.value),
@@ -158,8 +157,7 @@ void operations__hear_load(struct operations *self, struct operations_node *node
     if (!beat->has_load) { return; }
     node->load = beat->load;
     node->cost_us = cost_us(self, &node->load);
-    struct operations_shard *right =
-        beat->has_affinity ? operations__find_shard(self, beat->load_split) : NULL;
+    struct operations_shard *right = operations__find_shard(self, beat->load_split);
     if (right != NULL) { right->affinity.split_by_load = true; }
     for (uint32_t i = 0; i < beat->size_count; i++) {
         const struct operations_size *item = &beat->sizes[i];
@@ -167,10 +165,8 @@ void operations__hear_load(struct operations *self, struct operations_node *node
         if (known == NULL || item->epoch == 0 || item->epoch < known->report.epoch) { continue; }
         known->report = (struct operations_report){item->epoch, node->reported_ns, item->size,
                                                    .load = rounded(item->rate * node->cost_us)};
-        if (beat->has_affinity) {
-            memcpy(known->report.rates, item->rates, sizeof(item->rates));
-            known->report.partner = item->partner;
-        }
+        memcpy(known->report.rates, item->rates, sizeof(item->rates));
+        known->report.partner = item->partner;
         // A new leader uses this until it has measured the rate itself.
         if (known->meter.rate.seconds == 0) { known->meter.rate.value = item->rate; }
     }

@@ -147,7 +147,7 @@ struct shard_descriptor {
     bool split_off;          // it began as the right half of a split, not with its keyspace
     struct bytes *recovery;  // the latest unsafe recovery, encoded (shard_recovery.h); NULL = none
     enum shard_merge_state merge;
-    struct shard_origin origin;  // needs CLUSTER_VERSION_SPLIT_PROOFS
+    struct shard_origin origin;
 };
 
 // Start equals end, and is not empty: such a range holds no key (the catalogue's).

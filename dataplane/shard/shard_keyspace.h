@@ -62,9 +62,8 @@ static inline bool shard_descriptor_is_whole_keyspace(const struct shard_descrip
 
 // --- Options ---
 // The provenance setting and the limits of a keyspace.
-// Invariants: all are zero below CLUSTER_VERSION_LIMITS. Homes have the same values, and each has
-//             the limits to itself. Nodes learn of changes at different times, so apply never reads
-//             them.
+// Invariants: homes have the same values, and each has the limits to itself. Nodes learn of changes
+//             at different times, so apply never reads them.
 // Thread:     any.
 
 #define SHARD_LIMIT_MAX (UINT64_C(1) << 53)  // exact in JSON

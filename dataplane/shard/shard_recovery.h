@@ -35,7 +35,7 @@ struct shard_recovery {
     char by[SHARD_RECOVERY_BY_SIZE];
     char reason[SHARD_RECOVERY_REASON_SIZE];
     // The survivor's outdated replica whose log leads to the keys; 0 = none. Only the record in a
-    // descriptor has it, from CLUSTER_VERSION_RANGE_RECOVERY on.
+    // descriptor has it.
     struct shard_id donor;
 };
 

@@ -150,10 +150,7 @@ static void ask_members(void *ctx, struct replica *replica) {
 void node_core__orphans_check(struct node_core *self) {
     const struct node_host *host = node_host(self);
     const uint64_t now_ns = env_now(host->env);
-    if (now_ns < host->cleanup->orphans_due_ns ||
-        !env_has_version(host->env, CLUSTER_VERSION_ORPHANS)) {
-        return;
-    }
+    if (now_ns < host->cleanup->orphans_due_ns) { return; }
     host->cleanup->orphans_due_ns = now_ns + ORPHAN_CHECK_NS;
     replica_table_each(host->table, ask_members, self);
 }

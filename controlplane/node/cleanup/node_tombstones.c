@@ -89,8 +89,6 @@ static bool matches_catalog(struct node_core *core) {
 
 bool node_tombstones_flush_begin(struct node_core *core) {
     const struct node_host *host = node_host(core);
-    // An earlier release would ignore the floor, and may recover from an older catalog.
-    if (!env_has_version(host->env, CLUSTER_VERSION_TOMBSTONE_GC)) { return false; }
     if (host->cleanup->tombstones != NULL) { return !host->cleanup->tombstones->is_flushed; }
     struct node_tombstones found = {.core = core};
     raftlog_each_removed(host->log, collect, &found);

@@ -173,10 +173,8 @@ static void force_removal(struct node_home_change *self) {
         give_up(self);
         return;
     }
-    if (catalog_cluster_version(catalog) >= CLUSTER_VERSION_HOME_STATES) {
-        self->order.command.removes_only_copy = !keeps_data;
-        self->order.command.since = hlc_from_wall(node_host_wall_us(self->core));
-    }
+    self->order.command.removes_only_copy = !keeps_data;
+    self->order.command.since = hlc_from_wall(node_host_wall_us(self->core));
     enter(self, NODE_HOME_COMMIT);
 }
 

@@ -14,7 +14,7 @@
 
 // --- The position that a new home must reach
 // Invariants: a goal is at or after every commit that its home acknowledged before the request,
-//             whatever the clocks show. All needs CLUSTER_VERSION_HOME_STATES.
+//             whatever the clocks show.
 //
 // The goal is the snapshot of a strong read of the whole source. A node of the source takes it,
 // because reads between regions fail if their clocks differ too much, whereas replication works.
@@ -70,7 +70,6 @@ static bool goal_decode(struct slice body, struct node_home_goal *out) {
 
 // Sends one request, which may get no reply.
 static void goal_request(struct node_core *core, uint32_t source, uint64_t round) {
-    ASSERT(catalog_cluster_version(node_host(core)->catalog) >= CLUSTER_VERSION_HOME_STATES);
     const struct shard_descriptor *shard = node_home_first_shard(core, source);
     for (uint32_t i = 0; shard != NULL && i < shard->replica_count; i++) {
         send_goal(core, shard->replicas[i].node, (struct node_home_goal){source, round, HLC_ZERO});

@@ -128,19 +128,17 @@ class ContentsTest(TopicCase):
         self.cli("backup", "restore", source, "--from", "live", "--at", "now", "--into", self.name, "--replace")
         check()
 
-    # Regression: the CLI of release 0.3 could not read its own backup of a restored keyspace.
-    def test_origins_are_exported_only_on_request(self):
+    def test_restored_outcomes_are_exported_with_their_origin(self):
         txn = os.urandom(16)
         self.commit(put(b"a"), txn_id=txn)
         self.create()
         self.restore()
         keyspace = next(it["id"] for it in self.ask("keyspace", "list")["keyspaces"] if it["name"] == self.name)
         at = self.commit(put(b"a"), put(b"z")).timestamp
-        for origins, kind in (False, b"o"), (True, b"O"):
-            request = pb.RecordExportRequest(keyspace_id=keyspace, at=at, origins=origins)
-            while txn not in (page := self.node().admin.RecordExport(request, timeout=30)).records and page.resume:
-                request.resume = page.resume
-            self.assertEqual(page.records[page.records.index(txn) - 1], ord(kind))
+        request = pb.RecordExportRequest(keyspace_id=keyspace, at=at)
+        while txn not in (page := self.node().admin.RecordExport(request, timeout=30)).records and page.resume:
+            request.resume = page.resume
+        self.assertEqual(page.records[page.records.index(txn) - 1], ord("O"))
 
     def test_a_receiver_drops_restored_messages_and_takes_new_ones(self):
         def send():

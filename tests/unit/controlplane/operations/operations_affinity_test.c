@@ -16,8 +16,8 @@ static struct world *world;
 static struct prng prng;
 static uint32_t rates[WORLD_SHARDS_MAX];
 
-static void start(const char *regions, uint32_t shards, uint32_t version) {
-    world = world_create_at(regions, version);
+static void start(const char *regions, uint32_t shards) {
+    world = world_create(regions);
     prng_init(&prng, 1);
     world_keyspace(world, shards, 3);
     world_run(world, 40 * MINUTE);
@@ -62,7 +62,7 @@ static int leaders_of(uint32_t first, uint32_t count) {
 }
 
 TEST(test_affinity_gathers_on_three_nodes_even_when_saturated) {
-    start("aaa", 8, CLUSTER_VERSION_AFFINITY);
+    start("aaa", 8);
     load(FIRST, 8, 9500, TRANSFERS);
     assert_int_equal(run(20), 0);
     assert_int_equal(run(MINUTE), 5);
@@ -75,21 +75,15 @@ TEST(test_affinity_gathers_on_three_nodes_even_when_saturated) {
 }
 
 TEST(test_affinity_ignores_light_or_mostly_local_loads) {
-    start("aaa", 9, CLUSTER_VERSION_AFFINITY);
+    start("aaa", 9);
     load(FIRST, 9, 100, TRANSFERS);
     assert_int_equal(run(5 * MINUTE), 0);
     load(FIRST, 9, 6000, TPCC);
     assert_int_equal(run(5 * MINUTE), 0);
 }
 
-TEST(test_affinity_needs_the_cluster_version) {
-    start("aaa", 9, CLUSTER_VERSION_12);
-    load(FIRST, 9, 6000, TRANSFERS);
-    assert_int_equal(run(5 * MINUTE), 0);
-}
-
 TEST(test_affinity_yields_to_region_preferences) {
-    start("aab", 8, CLUSTER_VERSION_AFFINITY);
+    start("aab", 8);
     assert_int_equal(world_alter(world, &(struct catalog_policy){.leaders = "b"}), STATUS_OK);
     load(FIRST, 8, 6000, TRANSFERS);
     (void)run(2 * MINUTE);
@@ -105,7 +99,7 @@ TEST(test_affinity_yields_to_region_preferences) {
 
 // Spreading leaves the busiest loop 80% of the load with 22% prepares, and 88% with 28%.
 TEST(test_affinity_does_not_follow_a_mix_that_wanders) {
-    start("aaa", 8, CLUSTER_VERSION_AFFINITY);
+    start("aaa", 8);
     load(FIRST, 8, 6000, TPCC);
     assert_int_equal(run(2 * MINUTE), 0);
     uint32_t transfers = 0;
@@ -117,7 +111,7 @@ TEST(test_affinity_does_not_follow_a_mix_that_wanders) {
 }
 
 TEST(test_affinity_leaves_a_leader_where_an_operator_put_it) {
-    start("aab", 8, CLUSTER_VERSION_AFFINITY);
+    start("aab", 8);
     assert_int_equal(world_alter(world, &(struct catalog_policy){.leaders = "a"}), STATUS_OK);
     load(FIRST, 8, 6000, TRANSFERS);
     (void)run(5 * MINUTE);
@@ -134,7 +128,7 @@ static bool may_split(void) {
 }
 
 TEST(test_affinity_lets_a_hot_pair_split_if_that_gains) {
-    start("aaa", 2, CLUSTER_VERSION_AFFINITY);
+    start("aaa", 2);
     load(FIRST, 2, 6000, TRANSFERS);
     (void)run(2 * MINUTE);
     assert_false(may_split());
@@ -145,7 +139,7 @@ TEST(test_affinity_lets_a_hot_pair_split_if_that_gains) {
 }
 
 TEST(test_affinity_moves_groups_as_a_whole) {
-    start("aaa", 12, CLUSTER_VERSION_AFFINITY);
+    start("aaa", 12);
     for (uint32_t id = FIRST; id < FIRST + 12; id++) {
         world->shards[id].leader = 1;
         world->shards[id].term++;
@@ -160,7 +154,7 @@ TEST(test_affinity_moves_groups_as_a_whole) {
 }
 
 TEST(test_affinity_finds_another_host_and_stays_there) {
-    start("aaa", 8, CLUSTER_VERSION_AFFINITY);
+    start("aaa", 8);
     load(FIRST, 8, 6000, TRANSFERS);
     (void)run(2 * MINUTE);
     const uint32_t host = world->shards[FIRST].leader;
@@ -175,7 +169,7 @@ TEST(test_affinity_finds_another_host_and_stays_there) {
 
 // Shards whose ids differ by four have the same voters.
 TEST(test_affinity_on_twelve_nodes_needs_a_common_voter) {
-    start(TWELVE, 48, CLUSTER_VERSION_AFFINITY);
+    start(TWELVE, 48);
     for (uint32_t id = FIRST; id < FIRST + 48; id++) {
         const uint32_t step = id < FIRST + 24 ? 4 : 1;
         load(id, 1, 1000, TRANSFERS);
@@ -195,14 +189,14 @@ TEST(test_affinity_on_twelve_nodes_needs_a_common_voter) {
 }
 
 TEST(test_affinity_on_twelve_nodes_leaves_a_large_group_spread) {
-    start(TWELVE, 48, CLUSTER_VERSION_AFFINITY);
+    start(TWELVE, 48);
     load(FIRST, 48, 2000, TRANSFERS);
     assert_int_equal(run(10 * MINUTE), 0);
 }
 
 // Node 1 is a voter of all eight shards, whose other voters are spread over the cluster.
 static void start_star(void) {
-    start(TWELVE, 8, CLUSTER_VERSION_AFFINITY);
+    start(TWELVE, 8);
     world_set(world, CATALOG_KEY_BALANCE, 0);
     for (uint32_t i = 0; i < 8; i++) {
         const struct shard_descriptor *shard =

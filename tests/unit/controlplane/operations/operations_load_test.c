@@ -22,7 +22,7 @@ static uint32_t range_count;
 
 static void start(const char *regions, uint32_t shards) {
     buf_init(&command, 1 << 12);
-    world = world_create_at(regions, CLUSTER_VERSION_SHARD_LOAD);
+    world = world_create(regions);
     history = operations_history_create(world->nodes[2].operations);
     world_keyspace(world, shards, 3);
     world_run(world, 3 * MINUTE);

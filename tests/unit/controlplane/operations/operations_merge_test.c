@@ -107,7 +107,7 @@ static int setup(void **state) {
     (void)state;
     buf_init(&bytes, 1 << 16);
     leader = (struct leader){.answer = STATUS_OK};
-    world = world_create_at("aaaaa", CLUSTER_VERSION_SHARD_MERGES);
+    world = world_create("aaaaa");
     world_set(world, CATALOG_KEY_BALANCE, 0);
     world_set(world, CATALOG_KEY_RANGES_COLD_MS, UINT64_C(1000) * COLD_S);
     world_keyspace(world, 2, 3);

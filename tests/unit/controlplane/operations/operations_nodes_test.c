@@ -257,7 +257,7 @@ TEST(test_operations_fewer_voters_drop_the_bad_disks) {
 
 // Regression: the shard waited forever for its target.
 TEST(test_operations_cancel_a_move_to_a_removed_node) {
-    struct world *world = world_create_at("aaa", CLUSTER_VERSION_DELETION);
+    struct world *world = world_create("aaa");
     world_keyspace(world, 1, 3);
     world_run(world, 60);
     world_join(world, "a");

@@ -39,7 +39,7 @@ static void follow(struct catalog_policy policy) {
 
 // The voters begin on nodes 1 to 3, in region a.
 static void create(const char *later, uint32_t shards, struct catalog_policy policy) {
-    world = world_create_at("aaa", CLUSTER_VERSION_READ_REPLICAS);
+    world = world_create("aaa");
     world_set(world, CATALOG_KEY_NODES_DEAD_AFTER_MS, 10000);
     world_set(world, CATALOG_KEY_PLACEMENT_REST_MS, 20000);
     world_set(world, CATALOG_KEY_MERGES, 0);
@@ -162,11 +162,9 @@ TEST(test_what_cannot_be_placed_is_explained) {
     assert_true(says("read region h has no replica; a shard can have at most 9"));
 }
 
-TEST(test_read_fields_are_validated_and_need_their_version) {
-    world = world_create_at("a", CLUSTER_VERSION_10);
+TEST(test_read_fields_are_validated) {
+    world = world_create("a");
     world_keyspace(world, 1, 1);
-    assert_int_equal(alter((struct catalog_policy){0}), STATUS_FAILED_PRECONDITION);
-    assert_int_equal(kit_raise(world->catalog, CLUSTER_VERSION_READ_REPLICAS, 1).status, STATUS_OK);
     assert_int_equal(alter((struct catalog_policy){.readers = "b,b"}), STATUS_INVALID_ARGUMENT);
     assert_int_equal(alter((struct catalog_policy){.max_read_age_ms = 999}),
                      STATUS_INVALID_ARGUMENT);

@@ -108,7 +108,7 @@ void world_join_hosts(struct world *self, const char *hosts) {
 }
 
 struct world *world_create(const char *regions) {
-    return world_create_at(regions, CLUSTER_VERSION_6);
+    return world_create_at(regions, CLUSTER_VERSION_MIN);
 }
 
 struct world *world_create_at(const char *regions, uint32_t version) {
@@ -280,9 +280,7 @@ static void beat(struct world *self, uint32_t id) {
             told.sizes[told.size_count - 1].partner.v = self->shards[i].partner;
         }
     }
-    if (catalog_cluster_version(self->catalog) >= CLUSTER_VERSION_SHARD_LOAD) {
-        operations_report_load(self->nodes[id].operations, &told);
-    }
+    operations_report_load(self->nodes[id].operations, &told);
     operations_add_refusals(self->nodes[id].operations, &told);
     struct command message;
     struct operations_heartbeat heard;
