@@ -168,11 +168,7 @@ void admin__add_swap_warnings(struct admin_call *call, Lightcone__V1__KeyspaceAl
         {replaces && !steps->counts, "pending outbox messages, transaction outcomes, locks and "
                                      "history remain in the replaced keyspace"},
         {steps->counts, "transaction outcomes, locks and history remain in the replaced keyspace"},
-        {steps->lacks_seal, "below cluster version 11, open transactions can still commit into "
-                            "the replaced keyspace"},
         {steps->unsealed > 0, unsealed},
-        {steps->lacks_floor, "a node runs an older release, so reads at earlier times may return "
-                             "no rows instead of an error"},
         {steps->followed,
          "released the pin of the keyspace's continuous backup, which will take a new backup"},
         {steps->lacks_alert, "the backup alert may be off until the keyspace's next backup; see "

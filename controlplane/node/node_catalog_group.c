@@ -10,10 +10,6 @@
 
 #include <string.h>
 
-bool node_core__may_regroup(const struct node_core *self) {
-    return self->versions_kept.needed >= CLUSTER_VERSION_PLACEMENT;
-}
-
 // A member that has been away knows the newer members by its log before its catalog does.
 uint32_t node_core__group(const struct node_core *self, struct node_id out[SHARD_REPLICAS_MAX]) {
     const struct shard_descriptor *group = catalog_shard(self->catalog, SHARD_CATALOG);

@@ -323,7 +323,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
                              struct err *err) {
     ASSERT(config->self.id.v != 0);
     ASSERT(config->member_count >= 1 && config->member_count <= SHARD_REPLICAS_MAX);
-    ASSERT(config->founded_version >= CLUSTER_VERSION_1);
+    ASSERT(config->founded_version > 0);
     ASSERT(config->cluster_version >= config->founded_version);
     struct node_core *self = mem_alloc(sizeof(*self));
     self->config = *config;
@@ -448,7 +448,7 @@ static void take_catalog(struct node_core *self) {
         node_core__place_replicas(self);
         node_core__advance_merges(self);
     }
-    if (node_core__may_regroup(self)) { node_core__group_peers(self); }
+    node_core__group_peers(self);
     node_core__skew_peers(self);
     node_core__operations_hurry(self);
     // Others wait to hear that this node has the news; a burst of changes is told once.
@@ -457,12 +457,10 @@ static void take_catalog(struct node_core *self) {
     node_core__schedule(self, NODE_TASK_GOSSIP, soon);
     const struct catalog_node *me = catalog_node(self->catalog, self->config.self.id);
     self->registered = !is_migrating && me != NULL && is_described_by(&self->config.self, me) &&
-                       (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_RECORDS ||
-                        catalog_node_same_services(me, &self->config.self)) &&
+                       catalog_node_same_services(me, &self->config.self) &&
                        (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_HOST_DOMAINS ||
                         strcmp(me->host, self->config.self.host) == 0) &&
-                       (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_9 ||
-                        !catalog_node_takes_name(me, self->config.self.certificate));
+                       !catalog_node_takes_name(me, self->config.self.certificate);
     if (!self->registered && !self->registering) { node_core__resume(self, NODE_TASK_REGISTER); }
     node_core__stamps_refresh(self);
     node_core__set_rates(self);
@@ -611,9 +609,7 @@ void node_core_turn(struct node_core *self) {
     raftlog_turn(self->config.log);
 }
 
-// A former program that is put back would ignore the record.
 uint64_t node_core_support_wanted(struct node_core *self) {
-    if (!env_has_version(self->config.env, CLUSTER_VERSION_3)) { return 0; }
     return support_record_wanted(&self->support, env_now(self->config.env));
 }
 

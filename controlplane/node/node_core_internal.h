@@ -199,8 +199,6 @@ static inline void node_core__resume(struct node_core *self, enum node_task task
 void node_core__open_shards(struct node_core *self);
 
 // node_catalog_group.c
-// Tells whether the cluster may be of a version in which the catalogue's group changes.
-bool node_core__may_regroup(const struct node_core *self);
 // Puts the voters of the catalogue into `out`, and returns their number.
 uint32_t node_core__group(const struct node_core *self, struct node_id out[SHARD_REPLICAS_MAX]);
 // Creates the catalogue, and loads it when a replica of that incarnation lives here; 0 = none does.
@@ -310,7 +308,7 @@ struct bytes *node_core__lease_split_key(struct node_core *self,
 void node_core__splits_create(struct node_core *self);
 // After the router's end.
 void node_core__splits_destroy(struct node_core *self);
-// Begins to look for shards that are too large, once the cluster's version allows splits.
+// Begins to look for shards that are too large.
 void node_core__splits_begin(struct node_core *self);
 // Reports right halves that the catalogue lacks. The first leader of one does so at once.
 void node_core__report_splits(struct node_core *self, bool first);

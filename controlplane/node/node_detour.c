@@ -47,7 +47,6 @@ struct node_detours {
     uint32_t count;
     uint32_t broken_count;
     uint64_t checked_ns;
-    bool peer_has_version;  // a broken link can keep the upgrade itself from this node
     struct buf message;
 };
 
@@ -157,10 +156,7 @@ static void send_report(struct node_core *core) {
 void node_core__detours_check(struct node_core *self) {
     struct node_detours *state = self->detours;
     const uint64_t now_ns = env_now(self->config.env);
-    if (now_ns - state->checked_ns < CHECK_NS ||
-        !(env_has_version(self->config.env, CLUSTER_VERSION_DETOURS) || state->peer_has_version)) {
-        return;
-    }
+    if (now_ns - state->checked_ns < CHECK_NS) { return; }
     // After a pause of this node, its peers' messages may still be waiting in the sockets.
     const bool paused = now_ns - state->checked_ns >= SILENCE_NS;
     const bool reported = state->broken_count > 0;
@@ -203,7 +199,6 @@ enum status node_core__on_links(struct node_core *self, struct node_id from, str
         report.misses_us |= silent && node_id_equal(report.nodes[i], self->config.self.id);
     }
     if (codec_finish(&r) != STATUS_OK) { return STATUS_CORRUPT; }
-    self->detours->peer_has_version = true;
     struct link *link = use(self->detours, from);
     if (!note_boot(self, link, boot)) { return STATUS_OK; }
     if (link->report == NULL) { link->report = mem_alloc(sizeof(report)); }

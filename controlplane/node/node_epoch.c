@@ -9,7 +9,8 @@
 
 uint64_t node_core__term_without_epoch(const struct node_core *self) {
     const struct replica *replica = replica_table_find(self->table, SHARD_CATALOG);
-    if (replica == NULL || catalog_cluster_version(self->catalog) < CLUSTER_VERSION_EPOCHS) {
+    // A catalog that is being migrated would reject the epoch.
+    if (replica == NULL || catalog_cluster_version(self->catalog) < CLUSTER_VERSION_MIN) {
         return 0;
     }
     uint64_t term = 0;

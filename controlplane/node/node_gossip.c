@@ -24,8 +24,7 @@ static bool awaits_epoch(const struct node_core *self) {
 // a former member, which starts with an old catalog while others may still take it for a founder.
 static bool is_settled(const struct node_core *self) {
     const struct replica *replica = replica_table_find(self->table, SHARD_CATALOG);
-    if (replica == NULL) { return !node_core__may_regroup(self); }
-    return replica_is_caught_up(replica) && !awaits_epoch(self);
+    return replica != NULL && replica_is_caught_up(replica) && !awaits_epoch(self);
 }
 
 // A node goes by a raised cluster version only once it has written that version down.
@@ -33,8 +32,8 @@ static bool serves_by_catalog(const struct node_core *self) {
     return catalog_cluster_version(self->catalog) <= self->cluster_version;
 }
 
-// Message: varint version held, u8 whether it is settled, slice delta (empty = only asking).
-// From CLUSTER_VERSION_STORED_GRANTS, a varint follows: the version of its durable grants.
+// Message: varint version held, u8 whether it is settled, slice delta (empty = only asking),
+// varint version of its durable grants.
 static void send_catalog(struct node_core *self, struct node_id to, bool with_delta,
                          uint64_t since) {
     struct buf delta;
@@ -55,9 +54,7 @@ static void send_catalog(struct node_core *self, struct node_id to, bool with_de
     codec_put_varint(&w, self->told_version);
     codec_put_u8(&w, serves && is_settled(self));
     codec_put_slice(&w, buf_slice(&delta));
-    if (self->cluster_version >= CLUSTER_VERSION_STORED_GRANTS) {
-        codec_put_varint(&w, self->grants.synced);
-    }
+    codec_put_varint(&w, self->grants.synced);
     if (w.status == STATUS_OK) {
         env_send(self->config.env, to, PEER_CATALOG, buf_slice(&self->scratch));
     }
@@ -92,7 +89,7 @@ void node_core__gossip_on_time(void *ctx) {
         }
     }
     // The founders may all be gone: a node without a catalogue asks those that speak to it.
-    for (uint32_t i = 0; i < self->heard_count && node_core__may_regroup(self); i++) {
+    for (uint32_t i = 0; i < self->heard_count; i++) {
         if (catalog_node(self->catalog, self->heard[i].node) == NULL) {
             send_to_others(self, self->heard[i].node);
         }
@@ -189,6 +186,7 @@ enum status node_core__on_catalog(struct node_core *self, struct node_id from, s
     uint64_t version = codec_get_varint(&r);
     bool settled = codec_get_u8(&r) != 0;
     struct slice delta = codec_get_slice(&r, 32 << 20);
+    // A node of release 0.5 omits it while it has yet to learn the cluster's version.
     const uint64_t grants_synced = codec_remaining(&r) > 0 ? codec_get_varint(&r) : 0;
     enum status st = codec_finish(&r);
     if (st != STATUS_OK) { return st; }
@@ -203,15 +201,14 @@ enum status node_core__on_catalog(struct node_core *self, struct node_id from, s
         heard->awaited = version;
         heard->awaited_ns = news.heard_ns;
     }
-    const bool regroups = node_core__may_regroup(self);
-    if (delta.size > 0 && regroups) { node_core__group_check(self, delta); }
-    if (delta.size > 0 && (self->catalog_machine == NULL || regroups)) {
+    if (delta.size > 0) {
+        node_core__group_check(self, delta);
         uint64_t before = catalog_version(self->catalog);
         st = catalog_apply_delta(self->catalog, delta);
         if (catalog_version(self->catalog) != before) { self->catalog_dirty = true; }
         return st;
     }
-    if (delta.size == 0 && version < catalog_version(self->catalog) && !self->catalog_dirty) {
+    if (version < catalog_version(self->catalog) && !self->catalog_dirty) {
         send_delta_once(self, heard != NULL ? heard : &news, version);
     }
     return STATUS_OK;

@@ -29,13 +29,8 @@ bool node_grants_are_known(struct node_core *core) {
     return core->grants.was_trusted || node_grants_are_trusted(core);
 }
 
-static bool is_stored_everywhere(const struct node_core *core) {
-    return catalog_cluster_version(core->catalog) >= CLUSTER_VERSION_STORED_GRANTS;
-}
-
 bool node_grants_confirmed_by(const struct node_core *core, struct node_id node, uint64_t version) {
     if (!node_core_holds(core, node, version)) { return false; }
-    if (!is_stored_everywhere(core)) { return true; }
     // A command that changes nothing leaves the auth version as it was.
     if (catalog_version(core->catalog) >= version) {
         version = min_u64(version, catalog_auth_version(core->catalog));
@@ -104,7 +99,6 @@ static enum status write_floor(struct node_core *core, uint64_t floor) {
 static bool floor_is_due(const struct node_core *core) {
     const struct node_grants *self = &core->grants;
     return (!self->has_floor || catalog_auth_version(core->catalog) > self->floor) &&
-           core->cluster_version >= CLUSTER_VERSION_STORED_GRANTS && is_stored_everywhere(core) &&
            is_trusted(core);
 }
 

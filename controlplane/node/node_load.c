@@ -49,7 +49,7 @@ struct node_load {
 };
 
 bool node_core__measures_load(const struct node_core *core) {
-    return core->heat != NULL && env_has_version(core->config.env, CLUSTER_VERSION_SHARD_LOAD);
+    return core->heat != NULL;
 }
 
 static uint64_t busy_ns(const struct node_load *self) {

@@ -357,7 +357,6 @@ static bool retire_absorbed(struct node_core *self) {
 
 // Reports one shard at random, so that a report that the catalog refuses holds up no other.
 void node_core__advance_merges(struct node_core *self) {
-    if (!env_has_version(self->config.env, CLUSTER_VERSION_SHARD_MERGES)) { return; }
     bool unfinished = retire_absorbed(self);
     unfinished |= align_stalled_leaders(self);
     const struct replica *chosen = NULL;

@@ -121,11 +121,7 @@ static enum operations_sickness fault_of(const struct node_operations *self, uin
     if (core->skew_state == HLC_SKEW_QUARANTINED || core->hlc.in_doubt) {
         return OPERATIONS_SICK_CLOCK;
     }
-    if (node_corruption_is_present(core)) {
-        return env_has_version(core->config.env, CLUSTER_VERSION_LOG_REPAIR)
-                   ? OPERATIONS_SICK_CORRUPT
-                   : OPERATIONS_SICK_DISK;
-    }
+    if (node_corruption_is_present(core)) { return OPERATIONS_SICK_CORRUPT; }
     uint64_t stalled = 0;
     for (uint32_t i = 0; i < SLOW_SECONDS; i++) {
         stalled += self->stalls[i].second + SLOW_SECONDS > now_ns / SECOND ? self->stalls[i].ns : 0;
@@ -143,8 +139,7 @@ static struct operations_health own_health(const struct node_operations *self, u
                                        .replicas = replica_table_count(core->table)};
     health.replicas += node_last_copy_remnant_count(core);
     if (full && health.sickness != OPERATIONS_SICK_CLOCK) {
-        const bool is_low = replica_table_is_ballast_low(core->table) &&
-                            env_has_version(core->config.env, CLUSTER_VERSION_LOW_BALLAST);
+        const bool is_low = replica_table_is_ballast_low(core->table);
         health.sickness = is_low ? OPERATIONS_SICK_BALLAST : OPERATIONS_SICK_DISK;
     }
     return health;

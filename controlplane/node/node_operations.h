@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_operations.h - a node's part in repair and balance: it sends heartbeats, hands leaders over,
 // and runs the controller while it leads the catalog.
-// Invariants: nothing is sent or ordered below cluster version 6, or without config.operates; one
+// Invariants: nothing is sent or ordered during a migration, or without config.operates; one
 //             proposal of the controller is in progress at a time.
 // Ownership:  the core owns the operations.
 // Thread:     confined to the shard loop.
@@ -18,7 +18,7 @@ const struct operations *node_core_operations(struct node_core *self);
 // Returns whether every node that is heard has reported its health; true while the operations do
 // not run.
 bool node_core_has_heartbeats(const struct node_core *self);
-// Returns false if nodes send no health reports, as below cluster version 6.
+// Returns false if nodes send no health reports, as during a migration.
 bool node_core_exchanges_health(const struct node_core *self);
 // Returns "quarantined" or "unconfirmed"; NULL if no fault of that node's clock is known.
 const char *node_core_clock_fault(struct node_core *self, struct node_id node);
@@ -29,7 +29,7 @@ uint64_t node_core_left_ms(const struct node_core *self, const struct catalog_ke
 
 // --- Load
 // Measures the load of the shards that this node leads, and decides which split.
-// Invariants: nothing is measured without config.samples_heat and CLUSTER_VERSION_SHARD_LOAD.
+// Invariants: nothing is measured without config.samples_heat.
 // Ownership:  results are views, valid until the next turn.
 // See:        docs/internals/protocols/cluster.md; tests/unit/controlplane/node/node_load_test.c
 

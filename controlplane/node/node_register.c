@@ -5,8 +5,6 @@
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 
-#include <string.h>
-
 enum { REGISTER_RETRY_NS = 200000000 };
 #define REGISTER_DEADLINE_NS UINT64_C(3000000000)
 
@@ -26,17 +24,11 @@ void node_core__register_on_time(void *ctx) {
     const uint64_t now_ns = env_now(self->config.env);
     if (self->registered || self->registering || node_core_is_migrating(self)) { return; }
     struct catalog_register_node command = {.node = self->config.self};
-    if (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_RECORDS) {
-        memset(command.node.services, 0, sizeof(command.node.services));
-    }
     // A node that has no copy of the catalog yet must not erase the host that it joined with.
     if (!env_has_version(self->config.env, CLUSTER_VERSION_HOST_DOMAINS)) {
         command.node.host[0] = '\0';
     }
     command.node.state = CATALOG_NODE_LIVE;
-    if (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_9) {
-        command.node.certificate[0] = '\0';
-    }
     struct codec_writer w = codec_rewrite(&self->register_payload);
     catalog_register_node_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);

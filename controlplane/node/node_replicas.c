@@ -136,10 +136,7 @@ static void refuse_replica(struct node_core *self, struct shard_id shard) {
 // The right half of a split is already open (place_ranged).
 static void route_unreported(struct node_core *self, const struct shard_descriptor *at) {
     const struct replica *replica = replica_table_find(self->table, at->id);
-    if (replica == NULL || replica_descriptor(replica)->epoch <= at->epoch ||
-        !env_has_version(self->config.env, CLUSTER_VERSION_STORED_CATALOG)) {
-        return;
-    }
+    if (replica == NULL || replica_descriptor(replica)->epoch <= at->epoch) { return; }
     struct shard_map *map = catalog_shard_map(self->catalog);
     const struct shard_descriptor *next = shard_map_find(map, bytes_slice(at->end));
     if (next != NULL && !shard_id_equal(next->id, at->id) &&
@@ -190,8 +187,7 @@ static bool remove_if_removed(struct node_core *self, const struct shard_descrip
 // The log's tombstone is synced, the removal of the state is not: a crash may have undone it.
 // place_ranged sees to shards with a record of their range.
 static void remove_leftover(struct node_core *self, const struct shard_descriptor *at) {
-    if (!env_has_version(self->config.env, CLUSTER_VERSION_DELETION) ||
-        shard_id_equal(at->id, SHARD_CATALOG) || is_refused(self, at->id) ||
+    if (shard_id_equal(at->id, SHARD_CATALOG) || is_refused(self, at->id) ||
         node_core__bounds(self, at->id).removed_incarnation == 0 ||
         incarnation_here(self, at) != 0 || !apply_has_state(self->apply, at->id) ||
         must_wait(self, at)) {
@@ -332,9 +328,7 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
     if (at == NULL && replica_table_is_stuck_on(self->table, shard)) {
         at = catalog_absorbed(self->catalog, shard);
     }
-    if (at == NULL || (shard_id_equal(shard, SHARD_CATALOG) && !node_core__may_regroup(self))) {
-        return NULL;
-    }
+    if (at == NULL) { return NULL; }
     if (is_refused(self, shard) || replica_table_is_retiring(self->table, shard) ||
         may_be_forgotten(self, shard) || must_wait(self, at)) {
         return NULL;

@@ -81,7 +81,6 @@ void node_core__seal_on_time(void *ctx) {
 
 void node_core__seal_turn(struct node_core *self) {
     struct node_seal *seal = &self->seal;
-    if (!env_has_version(self->config.env, CLUSTER_VERSION_FENCE)) { return; }
     const uint32_t count = replica_table_count(self->table);
     if (keyspaces_have_changed(self) || seal->left > count) { seal->left = count; }
     for (; seal->left > 0 && seal->in_flight < CHECKS_MAX; seal->left--) {

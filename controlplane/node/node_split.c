@@ -102,12 +102,6 @@ void node_core_split(struct node_core *self, struct node_split_call *call) {
     struct codec_writer w;
     call->core = self;
     buf_init(&call->payload, PAYLOAD_SIZE_MAX);
-    if (!env_has_version(self->config.env, CLUSTER_VERSION_SPLITS)) {
-        end(call, STATUS_FAILED_PRECONDITION, NULL,
-            SLICE_LITERAL(
-                "splitting a shard requires cluster version 6: run `lightcone cluster upgrade`"));
-        return;
-    }
     codec_writer_init(&w, &call->payload);
     catalog_take_id_encode(&w);
     call->call = (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&call->payload),
@@ -338,11 +332,8 @@ static void report(struct node_splits *self, const struct shard_descriptor *righ
     if (right->config_epoch != 1 || !shard_split_take_members(&split, right)) { return; }
     if (split.first_leader.v == 0) { split.first_leader = split.members[0].node; }
     const struct shard_descriptor *left = catalog_shard_holding(self->core->catalog, split.key);
-    struct shard_origin origin = {0};
-    if (env_has_version(self->core->config.env, CLUSTER_VERSION_SPLIT_PROOFS)) {
-        origin =
-            replica_table_origin(self->core->table, left != NULL ? left->id : right->id, right->id);
-    }
+    const struct shard_origin origin =
+        replica_table_origin(self->core->table, left != NULL ? left->id : right->id, right->id);
     struct codec_writer w = codec_rewrite(&self->payload);
     catalog_report_split_encode(&w, &split, right->epoch, origin);
     self->report =
@@ -406,10 +397,7 @@ enum replica_split_outcome node_core__split_outcome(void *ctx, const struct shar
 // --- Life ---
 
 void node_core__splits_begin(struct node_core *self) {
-    if (env_has_version(self->config.env, CLUSTER_VERSION_SPLITS) &&
-        !heap_has(&self->splits->check_timer.node)) {
-        check_later(self->splits);
-    }
+    if (!heap_has(&self->splits->check_timer.node)) { check_later(self->splits); }
 }
 
 void node_core__splits_create(struct node_core *self) {

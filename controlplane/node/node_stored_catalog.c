@@ -19,7 +19,6 @@ static enum status apply_record(struct catalog *catalog, struct slice record) {
 }
 
 void node_stored_catalog_load(struct node_core *core) {
-    if (core->versions_kept.needed < CLUSTER_VERSION_STORED_CATALOG) { return; }
     struct buf record;
     buf_init(&record, RECORD_SIZE_MAX);
     enum status st = engine_get(core->config.data, ENGINE_LOCAL, KEY, &record);
@@ -34,7 +33,6 @@ void node_stored_catalog_load(struct node_core *core) {
 
 // Returns 0 if the node needs no copy. A member that awaits a snapshot has no other.
 static uint64_t wanted_version(struct node_core *core) {
-    if (catalog_cluster_version(core->catalog) < CLUSTER_VERSION_STORED_CATALOG) { return 0; }
     if (core->catalog_machine != NULL) {
         const struct state_machine *machine = catalog_machine_port(core->catalog_machine);
         if (!machine->hollow(machine->ctx, SHARD_CATALOG)) { return 0; }

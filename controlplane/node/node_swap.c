@@ -37,10 +37,6 @@ void node_swap_init(struct node_swap *self, const struct catalog_alter_keyspace 
                                .command = *command};
 }
 
-static bool has_fences(const struct catalog *catalog) {
-    return catalog_cluster_version(catalog) >= CLUSTER_VERSION_FENCE;
-}
-
 static void give_up(struct node_swap *self) {
     ASSERT(self->err.status != STATUS_OK);
     const bool undoes = self->command.replaced_version != 0;
@@ -211,22 +207,14 @@ static enum node_swap_request request_topic(struct node_swap *self, const struct
         fail(self, STATUS_UNAVAILABLE, "a copied topic has not reached this node yet");
     } else if (write_topic(self, catalog, old, fresh, w)) {
         return NODE_SWAP_PROPOSAL;
-    } else if (has_fences(catalog)) {
+    } else {
         self->command.replaced_version = old->version;
         self->phase = NODE_SWAP_SEAL;
-    } else {
-        self->lacks_seal = true;
-        self->phase = NODE_SWAP_FLOOR;
     }
     return NODE_SWAP_NO_REQUEST;
 }
 
 // --- The backup alert
-
-// Nodes of release 0.3 would keep the pin that the others drop, and cannot store a backup status.
-static bool handles_backups(const struct catalog *catalog) {
-    return catalog_cluster_version(catalog) >= CLUSTER_VERSION_SWAP_BACKUPS;
-}
 
 static void note_alert(struct node_swap *self, struct command_backup status) {
     if (status.saved.v == 0 && status.due.v == 0) { return; }
@@ -251,11 +239,6 @@ static uint32_t successor_of(const struct catalog *catalog, uint32_t old, uint32
 static enum node_swap_request request_alert(struct node_swap *self, const struct catalog *catalog,
                                             struct fence_config *out_job) {
     ASSERT(self->alert_count > 0);
-    if (!handles_backups(catalog)) {
-        self->lacks_alert = true;
-        self->phase = NODE_SWAP_RENAME;
-        return NODE_SWAP_NO_REQUEST;
-    }
     const struct node_swap_alert *it = &self->alerts[--self->alert_count];
     *out_job = (struct fence_config){
         .keyspace = successor_of(catalog, it->keyspace, self->command.keyspace),
@@ -321,13 +304,9 @@ static enum node_swap_request request_in_phase(struct node_swap *self,
     case NODE_SWAP_FLOOR:
         *out_job = (struct fence_config){.keyspace = choose_home(self, catalog, command->keyspace),
                                          .goal = FENCE_FLOOR};
-        out_job->overrides_followers = handles_backups(catalog);
+        out_job->overrides_followers = true;
         return NODE_SWAP_JOB;
     case NODE_SWAP_MARK:
-        if (!has_fences(catalog)) {
-            self->phase = NODE_SWAP_RENAME;
-            break;
-        }
         *out_job = (struct fence_config){.keyspace = choose_home(self, catalog, command->keyspace),
                                          .goal = FENCE_BROADCAST,
                                          .order = {COMMAND_FENCE_CREATED, .at = self->floor}};
@@ -335,7 +314,7 @@ static enum node_swap_request request_in_phase(struct node_swap *self,
     case NODE_SWAP_ALERT:
         return request_alert(self, catalog, out_job);
     case NODE_SWAP_RENAME:
-        ASSERT_IF(command->replaced != 0, self->lacks_seal == (command->replaced_version == 0));
+        ASSERT_IF(command->replaced != 0, command->replaced_version != 0);
         catalog_alter_keyspace_encode(w, command);
         return NODE_SWAP_PROPOSAL;
     case NODE_SWAP_UNDO:
@@ -409,9 +388,8 @@ void node_swap_on_job(struct node_swap *self, const struct fence_result *result)
     } else if (self->phase == NODE_SWAP_ALERT) {
         self->lacks_alert |= st != STATUS_OK;
         if (self->alert_count == 0) { self->phase = NODE_SWAP_RENAME; }
-    } else if (st == STATUS_OK || st == STATUS_NOT_SUPPORTED) {
+    } else if (st == STATUS_OK) {
         ASSERT(self->phase == NODE_SWAP_FLOOR);
-        self->lacks_floor = st == STATUS_NOT_SUPPORTED;
         self->floor = result->floor;
         self->followed = self->followed || result->followed;
         self->phase = NODE_SWAP_MARK;

@@ -49,8 +49,6 @@ struct node_swap {
     uint32_t unsealed;  // shards of the old keyspace that did not respond
     uint32_t unmarked;  // shards of the new one that refuse a watch from the beginning
     bool counts;        // the old keyspace must have no outbox messages
-    bool lacks_seal;    // the cluster version is too old
-    bool lacks_floor;   // a leader runs an older release
     bool followed;      // the floor has released the pin of a continuous backup
     bool lacks_alert;   // perhaps: a backup status could not be read or copied
     bool stays_sealed;  // perhaps: the undo failed too

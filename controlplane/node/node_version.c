@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_version.c - the cluster's version: what this node goes by, and how it is raised.
 //
-// The version is in the catalogue, and a program of the first release that meets the command which
-// raises it refuses that command and goes on: its replica of the catalogue would differ from the
-// others for ever. So no such program may be left when the command is proposed, and none may come
-// back:
+// The version is in the catalogue, and a program that does not speak it cannot read what it brings.
+// So no such program may be left when the command is proposed, and none may come back:
 //
-//   ask      every node that counts which versions its program speaks; an old program is silent
+//   ask      every node that counts which versions its program speaks
 //   prepare  each one writes down, durably, that programs have to speak the new version to open its
 //            directory, and cuts off nodes that do not
 //   raise    the command names these nodes; with another one in the catalogue it is refused

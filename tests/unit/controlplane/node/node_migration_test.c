@@ -1,16 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Nodes whose catalog is below the oldest running version raise it, and only then open their shards.
 #include "controlplane/node/node_core.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/fleet.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 enum { FIRST_VERSION = 1, SETTLE_MS = 5000, SHARD = CATALOG_FIRST_DATA_SHARD };
 #define KEY SLICE_LITERAL("\0\0\0\1a")
@@ -103,7 +98,9 @@ static enum status upgrade_without_node_3(struct fleet *fleet) {
     return upgrade_status;
 }
 
-static void test_shards_stay_closed_while_a_node_is_missing(void **state) {
+TEST_FIXTURE(setup, teardown);
+
+TEST(test_shards_stay_closed_while_a_node_is_missing) {
     struct fleet *fleet = *state;
     for (uint32_t ms = 0; ms < SETTLE_MS; ms += FLEET_STEP_MS) {
         run(fleet, FLEET_STEP_MS);
@@ -121,7 +118,7 @@ static void test_shards_stay_closed_while_a_node_is_missing(void **state) {
     assert_int_equal(fleet->sent[PEER_BEAT], 0);
 }
 
-static void test_the_last_node_completes_the_migration(void **state) {
+TEST(test_the_last_node_completes_the_migration) {
     struct fleet *fleet = *state;
     fleet_start(fleet, 3);
     run(fleet, SETTLE_MS);
@@ -132,7 +129,7 @@ static void test_the_last_node_completes_the_migration(void **state) {
     assert_int_equal(fleet_get(fleet, 1, KEY), 7);
 }
 
-static void test_an_operator_leaves_out_a_node_that_returns_later(void **state) {
+TEST(test_an_operator_leaves_out_a_node_that_returns_later) {
     struct fleet *fleet = *state;
     assert_int_equal(upgrade_without_node_3(fleet), STATUS_OK);
     expect_running(fleet, 2, CLUSTER_VERSION_MIN);
@@ -144,7 +141,7 @@ static void test_an_operator_leaves_out_a_node_that_returns_later(void **state) 
     expect_running(fleet, 3, CLUSTER_VERSION_MAX);
 }
 
-static void test_a_node_without_a_catalog_replica_learns_the_version(void **state) {
+TEST(test_a_node_without_a_catalog_replica_learns_the_version) {
     struct fleet *fleet = *state;
     fleet_start(fleet, 3);
     run(fleet, SETTLE_MS);
@@ -153,15 +150,4 @@ static void test_a_node_without_a_catalog_replica_learns_the_version(void **stat
     run(fleet, SETTLE_MS);
     assert_null(fleet_replica(fleet, id, SHARD_CATALOG.v));
     assert_int_equal(node_core_cluster_version(fleet->nodes[id].core), CLUSTER_VERSION_MIN);
-}
-
-int main(void) {
-#define MIGRATION_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        MIGRATION_TEST(test_shards_stay_closed_while_a_node_is_missing),
-        MIGRATION_TEST(test_the_last_node_completes_the_migration),
-        MIGRATION_TEST(test_an_operator_leaves_out_a_node_that_returns_later),
-        MIGRATION_TEST(test_a_node_without_a_catalog_replica_learns_the_version),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }
