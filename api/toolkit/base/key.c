@@ -43,6 +43,14 @@ void key_add_cell(const struct cli *cli, struct table *table, struct slice key) 
     buf_deinit(&text);
 }
 
+void key_add_escaped(const struct cli *cli, struct buf *out, struct slice key) {
+    if (cli->tuples) {
+        format(key, out);
+    } else {
+        text_escape(out, key, TEXT_LINE);
+    }
+}
+
 static bool add_tuple(struct buf *out, struct slice key) {
     bool is_text = utf8_is_valid(key);
     for (size_t i = 0; i < key.size; i++) {

@@ -17,6 +17,7 @@ bool key_is_tuple(const struct cli *cli, const char *text, bool literal);
 // the additional member "NAME_tuple".
 void key_add_field(struct cli *cli, struct buf *line, struct slice key, char separator);
 void key_add_cell(const struct cli *cli, struct table *table, struct slice key);
+void key_add_escaped(const struct cli *cli, struct buf *out, struct slice key);
 void key_add_json(const struct cli *cli, json_t *object, const char *name, struct slice key);
 
 // For messages and diagnostics, which need no --tuples. Appends a tuple that is not readable text

@@ -16,6 +16,7 @@ struct item {
     char name[WORD_SIZE];
     char field[WORD_SIZE];  // empty for name={list}
     char style[WORD_SIZE];
+    char column[WORD_SIZE];
     bool optional;
     char bracket;      // '{', '(' or 0
     const char *list;  // follows the bracket
@@ -39,6 +40,12 @@ static const char *parse_item(const char *at, struct item *out) {
     out->optional = *at == '?';
     at += out->optional;
     if (*at == ':') { at = parse_word(at + 1, out->style); }
+    if (*at == '[') {
+        const size_t size = strcspn(++at, "]");
+        ASSERT(size < WORD_SIZE && at[size] == ']');
+        memcpy(out->column, at, size);
+        at += size + 1;
+    }
     if (*at == '{' || *at == '(') {
         out->bracket = *at++;
         out->list = at;
@@ -146,7 +153,29 @@ static void add_singular(json_t *object, const struct item *item,
     }
 }
 
-static void add_field(json_t *object, const ProtobufCMessage *message, const struct item *item) {
+static void visit_singular(const struct json_fields_visitor *visitor, const struct item *item,
+                           const ProtobufCFieldDescriptor *field, const void *value) {
+    struct json_fields_value cell = {.is_text = true, .number = number_at(field->type, value, 0)};
+    json_t *name = NULL;
+    if (field->type == PROTOBUF_C_TYPE_BYTES) {
+        cell.text = bytes_at(value, 0);
+    } else if (field->type == PROTOBUF_C_TYPE_STRING) {
+        cell.text = slice_from_string(*(char *const *)value);
+    } else if (field->type == PROTOBUF_C_TYPE_BOOL) {
+        cell.text = slice_from_string(cell.number != 0 ? "yes" : "no");
+    } else if (field->type == PROTOBUF_C_TYPE_ENUM) {
+        name = enum_json(field->descriptor, (int)cell.number);
+        cell.text = slice_from_string(json_string_value(name));
+    } else {
+        cell.is_text = false;
+        cell.format = has_style(item, "time") || has_style(item, "hex") ? item->style : NULL;
+    }
+    visitor->visit(visitor->ctx, item->column, &cell);
+    json_decref(name);
+}
+
+static void add_field(json_t *object, const ProtobufCMessage *message, const struct item *item,
+                      const struct json_fields_visitor *visitor) {
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field_by_name(message->descriptor, item->field);
     ASSERT(field != NULL);
@@ -157,7 +186,7 @@ static void add_field(json_t *object, const ProtobufCMessage *message, const str
     const bool is_set = repeated ? *count > 0 : number_at(field->type, value, 0) != 0;
     if (!is_set && (item->optional || item->bracket == '(')) { return; }
     if (item->bracket == '(') {
-        (void)json_fields(object, message, item->list);
+        json_fields_visit(object, message, item->list, visitor);
     } else if (repeated) {
         json_t *array = cli_json_array(object, item->name);
         for (size_t i = 0; i < *count; i++) {
@@ -165,22 +194,30 @@ static void add_field(json_t *object, const ProtobufCMessage *message, const str
         }
     } else {
         add_singular(object, item, field, value);
+        if (visitor != NULL && item->column[0] != '\0') {
+            visit_singular(visitor, item, field, value);
+        }
     }
 }
 
-json_t *json_fields(json_t *object, const void *message, const char *list) {
+void json_fields_visit(json_t *object, const void *message, const char *list,
+                       const struct json_fields_visitor *visitor) {
     while (*list != '\0' && *list != '}' && *list != ')') {
         struct item item;
         list = parse_item(list, &item);
         ASSERT(item.style[0] == '\0' || has_style(&item, "time") || has_style(&item, "hex") ||
                has_style(&item, "null"));
         if (item.field[0] != '\0') {
-            add_field(object, message, &item);
+            add_field(object, message, &item, visitor);
         } else {
             ASSERT(item.bracket == '{');
             cli_json_set(object, item.name, json_of(message, item.list));
         }
     }
+}
+
+json_t *json_fields(json_t *object, const void *message, const char *list) {
+    json_fields_visit(object, message, list, NULL);
     return object;
 }
 

@@ -4,7 +4,7 @@
 //             the output. A list that does not fit the message is a bug, and aborts.
 // Ownership:  the caller owns the object.
 // Thread:     any.
-// See:        api/cli/README.md "Printing JSON"; tests/unit/api/cli/json_fields_test.c
+// See:        api/cli/README.md "Printing"; tests/unit/api/cli/json_fields_test.c
 #pragma once
 
 #include "api/proto/lightcone.pb-c.h"
@@ -23,8 +23,27 @@
 //                 ShardRecovery have their lists in admin_json.c, and need none here
 //   field(list)   the items of the list, but only if the field is set
 //   name={list}   a nested object with fields of the same message
+//   field[COLUMN] a singular field that is also a column, as in columns.h. "[" comes after ":"
 
 // Adds members to `object`, and returns it.
 json_t *json_fields(json_t *object, const void *message, const char *list);
 // Returns a new object.
 json_t *json_of(const void *message, const char *list);
+
+// --- For columns.c
+
+struct json_fields_value {
+    bool is_text;
+    struct slice text;
+    uint64_t number;
+    const char *format;  // "time" or "hex" if the item says so; otherwise NULL
+};
+
+struct json_fields_visitor {
+    void (*visit)(void *ctx, const char *column, const struct json_fields_value *value);
+    void *ctx;
+};
+
+// Like json_fields, and visits each field that has a column, unless the field is omitted or nested.
+void json_fields_visit(json_t *object, const void *message, const char *list,
+                       const struct json_fields_visitor *visitor);
