@@ -3,7 +3,7 @@
 // Invariants: takes what RFC 3629 allows, and nothing else.
 // Ownership:  inputs are borrowed.
 // Thread:     pure.
-// See:        tests/unit/api/cli/text_test.c
+// See:        tests/unit/api/toolkit/text_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -6,7 +6,7 @@
 // Thread:     each thread has its own arena, because sessions are copied and shared between
 //             threads. parallel_for moves its workers' objects to the caller. Any other thread must
 //             call arena_release(0, NULL) before it exits.
-// See:        api/cli/README.md "Calling a node"; tests/unit/api/cli/arena_test.c
+// See:        api/cli/README.md "Calling a node"; tests/unit/api/toolkit/arena_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"

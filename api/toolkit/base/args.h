@@ -4,7 +4,7 @@
 //             for an option that the table does not have is a bug.
 // Ownership:  values are copied; the tables are borrowed, and outlive the args.
 // Thread:     confined to its owner.
-// See:        api/cli/README.md "Adding a command"; tests/unit/api/cli/args_test.c
+// See:        api/cli/README.md "Adding a command"; tests/unit/api/toolkit/args_test.c
 #pragma once
 
 #include "dataplane/base/err.h"

@@ -3,7 +3,7 @@
 // Invariants: no number is converted, so none is rounded.
 // Ownership:  results are appended to the caller's buffer.
 // Thread:     pure.
-// See:        tests/unit/api/cli/rows_test.c
+// See:        tests/unit/api/toolkit/rows_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"

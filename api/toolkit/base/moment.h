@@ -3,7 +3,7 @@
 // Invariants: no time zone is assumed; a timestamp of the system stays as it is.
 // Ownership:  none.
 // Thread:     pure.
-// See:        docs/how-to/use-the-cli.md "Times"; tests/unit/api/cli/moment_test.c
+// See:        docs/how-to/use-the-cli.md "Times"; tests/unit/api/toolkit/moment_test.c
 #pragma once
 
 #include "dataplane/base/err.h"

@@ -4,7 +4,7 @@
 //             cause changes, and then once a minute.
 // Ownership:  the caller owns a retry, and ends it with retry_deinit.
 // Thread:     each retry has one at a time.
-// See:        tests/unit/api/cli/retry_test.c
+// See:        tests/unit/api/toolkit/retry_test.c
 #pragma once
 
 #include "api/toolkit/base/cli.h"

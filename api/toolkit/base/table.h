@@ -4,7 +4,7 @@
 //             line is cut to it only in columns that are marked elastic.
 // Ownership:  the table owns its cells; columns are borrowed, and outlive it.
 // Thread:     confined to its owner.
-// See:        api/toolkit/base/README.md; tests/unit/api/cli/table_test.c
+// See:        api/toolkit/base/README.md; tests/unit/api/toolkit/table_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -4,7 +4,7 @@
 //             text_escape writes in TEXT_LINE, text_unescape reads back to the same bytes.
 // Ownership:  results are appended to the caller's buf, or written into the caller's array.
 // Thread:     pure, any thread.
-// See:        api/toolkit/base/README.md; tests/unit/api/cli/text_test.c
+// See:        api/toolkit/base/README.md; tests/unit/api/toolkit/text_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -3,7 +3,7 @@
 // Invariants: memory stays bounded, because each round releases the previous round's responses.
 // Ownership:  a value. The responses of the last round outlive the loop.
 // Thread:     the one that started the wait.
-// See:        api/cli/README.md "Calling a node"; tests/unit/api/cli/arena_test.c
+// See:        api/cli/README.md "Calling a node"; tests/unit/api/toolkit/arena_test.c
 #pragma once
 
 #include "api/toolkit/base/cli.h"

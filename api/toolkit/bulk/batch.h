@@ -3,7 +3,7 @@
 // Invariants: rows keep the order in which they were added.
 // Ownership:  a batch owns copies of its rows.
 // Thread:     one at a time.
-// See:        api/toolkit/bulk/pipeline.h; tests/unit/api/cli/pipeline_test.c
+// See:        api/toolkit/bulk/pipeline.h; tests/unit/api/toolkit/pipeline_test.c
 #pragma once
 
 #include "api/toolkit/bulk/pipeline.h"

@@ -7,7 +7,7 @@
 //             `guards`, no row that another writer has written is changed.
 // Ownership:  rows and cuts are copied.
 // Thread:     the caller's one; a thread of the pipeline sends; replies come on the client's.
-// See:        api/toolkit/bulk/README.md; tests/unit/api/cli/pipeline_test.c
+// See:        api/toolkit/bulk/README.md; tests/unit/api/toolkit/pipeline_test.c
 #pragma once
 
 #include "api/client/lightcone.h"

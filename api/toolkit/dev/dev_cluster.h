@@ -6,7 +6,7 @@
 //             signalled.
 // Ownership:  the caller owns the struct; dev_cluster_close releases the lock.
 // Thread:     one; commands that change something hold the lock of the directory.
-// See:        api/toolkit/dev/README.md; tests/unit/api/cli/dev_cluster_test.c
+// See:        api/toolkit/dev/README.md; tests/unit/api/toolkit/dev_cluster_test.c
 #pragma once
 
 #include "api/toolkit/dev/dev_process.h"

@@ -3,7 +3,7 @@
 // Invariants: what is written is what api/node/config.h reads; everything listens on loopback.
 // Ownership:  nothing is kept.
 // Thread:     one.
-// See:        api/node/config.h; tests/unit/api/cli/dev_cluster_test.c
+// See:        api/node/config.h; tests/unit/api/toolkit/dev_cluster_test.c
 #pragma once
 
 #include "api/toolkit/dev/dev_cluster.h"

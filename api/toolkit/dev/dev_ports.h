@@ -3,7 +3,7 @@
 // Invariants: no two nodes get the same port; a chosen port is never exchanged for another.
 // Ownership:  a default port is reserved against other `dev up` runs until the cluster is closed.
 // Thread:     one.
-// See:        docs/how-to/use-the-cli.md; tests/unit/api/cli/dev_cluster_test.c
+// See:        docs/how-to/use-the-cli.md; tests/unit/api/toolkit/dev_cluster_test.c
 #pragma once
 
 #include "api/toolkit/dev/dev_cluster.h"

@@ -5,7 +5,7 @@
 //             was opened before the three were compared, so a recycled pid is never hit.
 // Ownership:  values; a handle is the caller's and is closed with dev_process_close.
 // Thread:     one.
-// See:        proc(5), pidfd_open(2); tests/unit/api/cli/dev_process_test.c
+// See:        proc(5), pidfd_open(2); tests/unit/api/toolkit/dev_process_test.c
 #pragma once
 
 #include "dataplane/base/err.h"

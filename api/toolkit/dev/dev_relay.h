@@ -26,7 +26,7 @@ NODISCARD enum status dev_relay_stop(const struct dev_cluster *cluster, struct e
 // Invariants: a delay is the same in both directions, 0 within a region, and never less than the
 //             time of light, which nodes take as a floor.
 // Thread:     any.
-// See:        docs/how-to/use-the-cli.md; tests/unit/api/cli/dev_cluster_test.c
+// See:        docs/how-to/use-the-cli.md; tests/unit/api/toolkit/dev_cluster_test.c
 
 struct dev_region {
     const char *name;

@@ -4,7 +4,7 @@
 //             the order of the rows.
 // Ownership:  a value.
 // Thread:     confined to its owner.
-// See:        tests/unit/api/cli/digest_test.c
+// See:        tests/unit/api/toolkit/digest_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -5,7 +5,7 @@
 // Ownership:  a journal owns its file; entries own their bytes.
 // Thread:     confined to its owner.
 // See:        api/cli/bench/command_bench.c, api/cli/kv/command_kv_verify.c;
-//             tests/unit/api/cli/journal_test.c
+//             tests/unit/api/toolkit/journal_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -3,7 +3,7 @@
 // Invariants: a key that was added is always found; another one is with probability n / 2^64.
 // Ownership:  the set owns its table; keys are not kept.
 // Thread:     confined to its owner.
-// See:        api/cli/kv/command_kv_import.c; tests/unit/api/cli/keyset_test.c
+// See:        api/cli/kv/command_kv_import.c; tests/unit/api/toolkit/keyset_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"

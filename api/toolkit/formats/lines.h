@@ -3,7 +3,7 @@
 // Invariants: a line holds no newline and at most size_max bytes; the CR of CR LF stays in it.
 // Ownership:  borrows the stream; a line is valid until the next call.
 // Thread:     confined to its owner.
-// See:        tests/unit/api/cli/rows_test.c
+// See:        tests/unit/api/toolkit/rows_test.c
 #pragma once
 
 #include "api/toolkit/formats/input.h"

@@ -4,7 +4,7 @@
 //             records. A file with two possible meanings is refused with both.
 // Ownership:  borrows the stream and the options' texts; a row is valid until the next call.
 // Thread:     confined to its owner.
-// See:        docs/how-to/import-export.md "Import"; tests/unit/api/cli/rows_test.c
+// See:        docs/how-to/import-export.md "Import"; tests/unit/api/toolkit/rows_test.c
 #pragma once
 
 #include "api/toolkit/formats/key_template.h"

@@ -5,7 +5,7 @@
 // Ownership:  keys are copied; the cuts are views into the sample.
 // Thread:     confined to its owner.
 // See:        Vitter, Random Sampling with a Reservoir (1985), algorithm R;
-//             tests/unit/api/cli/sample_test.c
+//             tests/unit/api/toolkit/sample_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"

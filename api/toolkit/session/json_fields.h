@@ -4,7 +4,7 @@
 //             the output. A list that does not fit the message is a bug, and aborts.
 // Ownership:  the caller owns the object.
 // Thread:     any.
-// See:        api/cli/README.md "Printing"; tests/unit/api/cli/json_fields_test.c
+// See:        api/cli/README.md "Printing"; tests/unit/api/toolkit/json_fields_test.c
 #pragma once
 
 #include "api/proto/lightcone.pb-c.h"

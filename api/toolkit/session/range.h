@@ -4,7 +4,7 @@
 //             so and returns an exit code other than CLI_OK.
 // Ownership:  the caller owns the range; rows are valid during the callback.
 // Thread:     one.
-// See:        api/cli/kv/command_kv_scan.c; tests/unit/api/cli/range_test.c
+// See:        api/cli/kv/command_kv_scan.c; tests/unit/api/toolkit/range_test.c
 #pragma once
 
 #include "api/client/lightcone_partial.h"

@@ -10,7 +10,8 @@
 // Invariants: every file that is written has a fresh salt, and so its own key. A block decrypts
 //             only with the same key, salt and context, and at the same position.
 // Ownership:  plain values; results are appended to the caller's buffer.
-// See:        docs/internals/protocols/backup.md "Files"; tests/unit/api/cli/backup_format_test.c
+// See:        docs/internals/protocols/backup.md "Files";
+//             tests/unit/api/toolkit/backup_format_test.c
 
 enum { BACKUP_KEY_SIZE = 32, BACKUP_SALT_TEXT_SIZE = 33 };
 

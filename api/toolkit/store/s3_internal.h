@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // s3_internal.h - the S3 client behind backup_store_s3.c.
-// See:        docs/how-to/backup.md; tests/unit/api/cli/s3_test.c;
+// See:        docs/how-to/backup.md; tests/unit/api/toolkit/s3_test.c;
 //             tests/cluster/backup/s3_protocol_test.py
 #pragma once
 
@@ -123,7 +123,7 @@ void s3_sha256(struct slice bytes, char out[S3_SHA256_TEXT_SIZE]);
 // Invariants: an incomplete document, or one of another kind, never passes as the last page.
 // Ownership:  results go into the caller's objects.
 // Thread:     any.
-// See:        tests/unit/api/cli/backup_format_test.c; tests/fuzz/backup_targets.c
+// See:        tests/unit/api/toolkit/backup_format_test.c; tests/fuzz/backup_targets.c
 
 enum { S3_CODE_SIZE = 64 };
 

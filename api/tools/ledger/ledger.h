@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // ledger.h - reads, writes and verifies a ledger's files, without a cluster.
-// See:        docs/how-to/ledger.md; api/tools/ledger/README.md; tests/unit/api/cli/ledger_test.c
+// See:        docs/how-to/ledger.md; api/tools/ledger/README.md; tests/unit/api/tools/ledger_test.c
 #pragma once
 
 #include "api/toolkit/base/cli.h"

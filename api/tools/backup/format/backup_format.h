@@ -17,7 +17,7 @@
 // --- The JSON files of backups: their fields, checksum and encryption.
 // Invariants: a field that is missing, or has another type, reads as 0 or empty.
 // Ownership:  the caller owns returned values and bytes; a returned text is a view.
-// See:        tests/unit/api/cli/backup_format_test.c
+// See:        tests/unit/api/toolkit/backup_format_test.c
 
 // A backup gets the lowest format that can hold it, since older releases refuse newer formats.
 enum { BACKUP_FORMAT_PLAIN = 1, BACKUP_FORMAT_ENDS = 2, BACKUP_FORMAT_SALTED = 3 };
@@ -310,7 +310,7 @@ void backup_sum_deinit(struct backup_sum *self);
 // Invariants: of each key the highest version wins, and among equal ones the last that was added.
 //             The temporary file has no name, and is encrypted if the backup is.
 // Ownership:  rows are copied. A sorter borrows the manifest.
-// See:        tests/unit/api/cli/backup_sort_test.c
+// See:        tests/unit/api/tools/backup_sort_test.c
 
 struct backup_sort;
 
@@ -500,7 +500,7 @@ NODISCARD enum status backup_history_trim(const struct backup_history *self, uin
 // --- Which keyspaces a cluster had at a given time, and under which names.
 // Invariants: keyspaces that are not deleted have distinct names.
 // Ownership:  the caller deinitializes the result. Its sources are borrowed.
-// See:        tests/unit/api/cli/backup_names_test.c
+// See:        tests/unit/api/tools/backup_names_test.c
 
 struct backup_name {
     uint32_t id;

@@ -11,7 +11,7 @@ enum { BACKUP_RESOLVED_INTERVAL_MS = 200, BACKUP_WATCH_WAIT_MS = 120000 };
 // --- The keys that a restore has to look at: a bounded list, or else all keys.
 // Invariants: a list that outgrows its bound is dropped, and stands for all keys from then on.
 // Ownership:  keys are copied. A source borrows the list, which must not change meanwhile.
-// See:        tests/unit/api/cli/backup_replace_test.c
+// See:        tests/unit/api/tools/backup_replace_test.c
 
 // A zeroed struct stands for all keys.
 struct backup_keys {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // backup_staging.h - the steps that ordinary and active-active restores share.
-// See:        docs/internals/protocols/restore.md; tests/unit/api/cli/backup_replace_test.c;
+// See:        docs/internals/protocols/restore.md; tests/unit/api/tools/backup_replace_test.c;
 //             tests/cluster/backup/replace_test.py; docs/how-to/restore.md
 #pragma once
 

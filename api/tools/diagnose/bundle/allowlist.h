@@ -4,7 +4,7 @@
 //             URL, an address with credentials or a token.
 // Ownership:  inputs are borrowed.
 // Thread:     pure.
-// See:        api/tools/diagnose/bundle/README.md; tests/unit/api/cli/bundle_redact_test.c
+// See:        api/tools/diagnose/bundle/README.md; tests/unit/api/tools/bundle_redact_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -82,7 +82,7 @@ void bundle_add_missing(struct bundle *self, const char *name, const char *why, 
 //             dropped. Transaction ids become hashes. Redacting a log line again changes nothing.
 // Ownership:  inputs are borrowed; the caller owns the returned JSON.
 // Thread:     the main thread.
-// See:        tests/unit/api/cli/bundle_redact_test.c
+// See:        tests/unit/api/tools/bundle_redact_test.c
 
 #define REDACTED "[redacted]"
 

@@ -5,7 +5,7 @@
 //             unless the endpoint is unreachable. Any success closes it.
 // Ownership:  the caller owns the attempts; the breaker owns a bounded history of failed messages.
 // Thread:     one. Sans-IO: times are arguments, from a monotonic clock, and above 0.
-// See:        api/tools/send/sink/README.md; tests/unit/api/cli/breaker_test.c
+// See:        api/tools/send/sink/README.md; tests/unit/api/tools/breaker_test.c
 #pragma once
 
 #include <stdbool.h>

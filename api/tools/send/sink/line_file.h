@@ -3,7 +3,7 @@
 // Invariants: a complete line is never changed once its append has succeeded. On a local file
 //             system, no append waits for another process's.
 // Thread:     any.
-// See:        api/tools/send/sink/README.md; tests/unit/api/cli/line_file_test.c
+// See:        api/tools/send/sink/README.md; tests/unit/api/tools/line_file_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"
