@@ -8,6 +8,7 @@
 #include "api/toolkit/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
 #include <zlib.h>
 
@@ -283,7 +284,7 @@ static const char *foreign_kind(struct slice head) {
     return NULL;
 }
 
-static void find_encoding(struct input *self) {
+static void take_byte_order_mark(struct input *self) {
     static const struct {
         const char *bytes;
         size_t size;
@@ -301,13 +302,6 @@ static void find_encoding(struct input *self) {
         drop(&self->unpacked, marks[i].size);
         return;
     }
-    // UTF-16 without a mark shows by the zero bytes of its first two characters.
-    for (size_t high = 0; high < 2 && self->encoding == NULL && head.size >= MAGIC_SIZE; high++) {
-        if (head.data[high] == 0 && head.data[high + 2] == 0 && head.data[1 - high] != 0 &&
-            head.data[3 - high] != 0) {
-            self->encoding = high == 0 ? "UTF-16BE" : "UTF-16LE";
-        }
-    }
 }
 
 static bool begin(struct input *self) {
@@ -322,7 +316,15 @@ static bool begin(struct input *self) {
     while (self->unpacked.size < MAGIC_SIZE && unpack(self)) {}
     const char *foreign = foreign_kind(buf_slice(&self->unpacked));
     if (foreign != NULL) { return fail(self, STATUS_INVALID_ARGUMENT, "the file is ", foreign); }
-    find_encoding(self);
+    take_byte_order_mark(self);
+    // Zero bytes are valid UTF-8, so the readers would take UTF-16 for keys and values.
+    const size_t head_size = min_u64(self->unpacked.size, MAGIC_SIZE);
+    if (self->encoding == NULL && head_size > 0 &&
+        memchr(self->unpacked.data, 0, head_size) != NULL) {
+        return fail(self, STATUS_INVALID_ARGUMENT,
+                    "the file begins with zero bytes, as UTF-16 without a byte order mark does; ",
+                    "convert it to UTF-8, or import it with --encoding UTF-16LE or UTF-16BE");
+    }
     if (self->encoding != NULL) {
         iconv_t converter = iconv_open("UTF-8", self->encoding);
         if ((intptr_t)converter == -1) {

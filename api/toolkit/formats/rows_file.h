@@ -48,5 +48,6 @@ enum cli_exit rows_file_fail(struct cli *cli, const struct rows_file *self, cons
     {.name = "keep-spaces", .kind = ARGS_FLAG, \
      .help = "do not trim unquoted keys or aligned columns in CSV and TSV"}, \
     {.name = "encoding", .kind = ARGS_TEXT, .placeholder = "NAME", \
-     .help = "character encoding of the file, such as windows-1252; not needed for UTF-8 or UTF-16"}
+     .help = "character encoding of the file, such as windows-1252; the default is UTF-8, " \
+             "and a byte order mark overrides it"}
 // clang-format on

@@ -36,7 +36,7 @@ class ImportTest(CommandCase):
                  ("CSV", table([("ID", "text"), *PAIRS], delimiter=";", quoting=csv.QUOTE_ALL)),
                  ("TSV", table([("Key", "text"), *PAIRS], delimiter="\t"))]
         wrappings = [("UTF-8", str.encode), ("UTF-8 with a byte order mark", lambda text: text.encode("utf-8-sig")),
-                     ("UTF-16BE", lambda text: text.encode("utf-16-be")),
+                     ("UTF-16BE with a byte order mark", lambda text: ("\ufeff" + text).encode("utf-16-be")),
                      ("gzip, UTF-16LE with a byte order mark", lambda text: b"".join(gzip.compress(bytes([it])) for it in text.encode("utf-16")))]
         for kind, text in kinds:
             for name, wrap in wrappings:
@@ -56,6 +56,7 @@ class ImportTest(CommandCase):
                 (b'1\t{"a":"b"}\n', "--no-header", b'{"a":"b"}'), (b'id\tv\n1\t"x"\n', "--quotes none", b'"x"'),
                 (b'id,v\n1,5" disk\n1,5" disk\n', "", b'5" disk'), (b"id,v\n1,x\n1,y\n", "--last-wins", b"y"),
                 (b"id,v\n1,\x80\n", "--encoding windows-1252", "€".encode()),
+                ("id,v\n1,€\n".encode("utf-16-be"), "--encoding UTF-16BE", "€".encode()),
                 (b"[" + record + b"]", "", record), (record, "--value-column x", b"[1.10, null]"),
                 (b'{"key":1,"value":"x"},\n\xef\xbb\xbf{"key":1,"value":' + record + b"}", "", record)]:
             with self.subTest(text=text):
@@ -73,6 +74,7 @@ class ImportTest(CommandCase):
                 (b'{"name":"Ada"}', "--key-column"), (b'{"key":"a","value":null}', "null"), (b"[", "truncated"),
                 (b'{"key":"a"\n{"key":"b","value":""}', "line 1: invalid JSON"), (b'{"key":"a","value":"x","type":"counter"}', "line 1: .*type"),
                 (gzip.compress(b"id,v\n1,abcdefgh")[:-12], "gzip data is truncated"), ("id,v\n1,xy".encode("utf-16")[:-1], "incomplete character"),
+                *(("id,v\n1,x\n".encode(name), "without a byte order mark.*--encoding") for name in ("utf-16-le", "utf-16-be", "utf-32-be")),
                 (b"PK\3\4rest", "xlsx"), (lzma.compress(b"id\n"), "xzcat")]:
             with self.subTest(text=text):
                 self.sh(IMPORT, text, 1, says)
