@@ -24,7 +24,10 @@ lightcone_cc_library(
         ],
     ),
     visibility = ["//visibility:public"],
-    deps = ["//deploy/bazel/sys:xxhash"],
+    deps = [
+        "//deploy/bazel/sys:isal",
+        "//deploy/bazel/sys:xxhash",
+    ],
 )
 
 lightcone_cc_library(

@@ -11,10 +11,8 @@
 
 #include <stdint.h>
 
-// Continues a checksum; start with 0. Hardware instruction where the CPU has it.
+// Continues a checksum; start with 0. Takes less than 2 GiB at a time.
 uint32_t crc32c_extend(uint32_t crc, struct slice data);
-// The same without the instruction; public so that a test can compare the two.
-uint32_t crc32c_extend_portable(uint32_t crc, struct slice data);
 // xxHash 64 with a seed.
 uint64_t hash64(struct slice data, uint64_t seed);
 // Mixes one integer (splitmix64 finalizer).

@@ -13,8 +13,8 @@ from debian_root import DebianRoot, Package, run
 
 # No copyleft package belongs here, because `sources` can archive only Debian's. Nor does one that looks for configuration,
 # certificates or plugins in its prefix, as curl, Kerberos, SASL and ncurses do. OpenSSL is the exception: see `relocate`.
-PACKAGES = ("bzip2 c-ares jansson libabseil libedit libexpat libgrpc libjemalloc libprotobuf libre2-11 libuv libzlib lz4-c openssl "
-            "protobuf-c rocksdb snappy xxhash yaml zstd").split()
+PACKAGES = ("bzip2 c-ares isa-l jansson libabseil libedit libexpat libgrpc libjemalloc libprotobuf libre2-11 libuv libzlib lz4-c "
+            "openssl protobuf-c rocksdb snappy xxhash yaml zstd").split()
 CHECKOUT = Path(__file__).resolve().parents[2]
 # Where conda-forge's metadata is wrong or omits embedded code: the license, and where to find the missing notices.
 LICENSES = {

@@ -60,6 +60,7 @@ THIRD_PARTY = [
     ("uv.h", ["dataplane/loop", "dataplane/transport", "api/node", "api/cli/dev/relay", "tests"]),
     ("rocksdb/", ["storage/engine", "tests/unit/storage/engine"]),
     ("grpc/", ["api/rpc", "api/client", "tests/bench", "tests/unit/api"]),
+    ("isa-l/", ["dataplane/base"]),
     ("jemalloc/", ["dataplane/base"]),
     ("openssl/", ["dataplane/tls", "dataplane/transport", "api", "tests"]),
     ("microhttpd.h", ["api/http", "api/tools/diagnose/console", "api/etcd"]),

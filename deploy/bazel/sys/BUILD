@@ -18,6 +18,7 @@ package(default_visibility = ["//visibility:public"])
         "-lgrpc",
         "-lgpr",
     ],
+    "isal": ["-lisal"],
     "jansson": ["-ljansson"],
     "m": ["-lm"],
     "microhttpd": ["-lmicrohttpd"],

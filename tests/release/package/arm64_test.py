@@ -64,8 +64,8 @@ class Arm64(unittest.TestCase):
     def test_crc32c_is_correct_and_uses_the_instructions(self):
         (sysroot,), work = CACHE.glob("release/arm64/root-*"), scratch()
         sources = [f"dataplane/base/{name}.c" for name in ("assert", "checksum", "prng")]
-        run(sysroot / "cross/cc", "-O2", "-I.", "-D_GNU_SOURCE", "tests/unit/dataplane/base/checksum_test.c", *sources, "-lcmocka", "-lxxhash",
-            "-o", work / "test", cwd=SOURCE)
+        run(sysroot / "cross/cc", "-O2", "-I.", "-D_GNU_SOURCE", "tests/unit/dataplane/base/checksum_test.c", *sources, "-lcmocka",
+            "-lisal", "-lxxhash", "-o", work / "test", cwd=SOURCE)
         self.assertIn("PASSED", run("qemu-aarch64", "-L", sysroot, "-d", "in_asm", "-D", work / "executed", work / "test"))
         self.assertEqual(set(re.findall(r"\bcrc32c[bx]\b", (work / "executed").read_text())), {"crc32cb", "crc32cx"})
 

@@ -40,8 +40,7 @@ static void test_crc32c_matches_rfc3720(void **state) {
     assert_int_equal(crc32c_extend(0, slice_make(block, 32)), 0x46dd794e);
 }
 
-// Goal: instruction, table and definition agree at every length and alignment; every table slot is
-// used.
+// Goal: the library and the definition agree at every length and alignment, and for every byte.
 static void test_crc32c_hardware_table_and_definition_agree(void **state) {
     (void)state;
     uint8_t data[300];
@@ -55,12 +54,11 @@ static void test_crc32c_hardware_table_and_definition_agree(void **state) {
             const struct slice s = slice_make(data + from, size);
             const uint32_t expected = crc32c_by_bits(s.data, s.size);
             assert_int_equal(crc32c_extend(0, s), expected);
-            assert_int_equal(crc32c_extend_portable(0, s), expected);
         }
     }
     for (unsigned i = 0; i < 256; i++) {
         const uint8_t byte = (uint8_t)i;
-        assert_int_equal(crc32c_extend_portable(0, slice_make(&byte, 1)), crc32c_by_bits(&byte, 1));
+        assert_int_equal(crc32c_extend(0, slice_make(&byte, 1)), crc32c_by_bits(&byte, 1));
     }
 }
 
@@ -72,7 +70,6 @@ static void test_crc32c_extends_over_pieces(void **state) {
         const uint32_t head = crc32c_extend(0, slice_make(whole.data, cut));
         const struct slice tail = slice_make(whole.data + cut, whole.size - cut);
         assert_int_equal(crc32c_extend(head, tail), crc32c_extend(0, whole));
-        assert_int_equal(crc32c_extend_portable(head, tail), crc32c_extend(0, whole));
     }
 }
 
