@@ -465,7 +465,7 @@ const struct cli_command commands_kv_import = {
     .operands = "KEYSPACE FILE|-",
     .summary = "import rows from a file",
     .details =
-        "Detects and reports the file format, including gzip compression and UTF-16. CSV and TSV "
+        "Detects and reports the file format, including gzip compression. CSV and TSV "
         "files need a key column. A single remaining column becomes the value, and several become "
         "a JSON object. JSON lines and JSON arrays contain either {\"key\": ..., \"value\": ...} "
         "rows, as written by `kv export`, or arbitrary objects with a key field. The debian format "

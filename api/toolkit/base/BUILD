@@ -12,7 +12,9 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/hlc",
         "//deploy/bazel/sys:jansson",
+        "//deploy/bazel/sys:openssl",
         "//deploy/bazel/sys:pthread",
+        "//deploy/bazel/sys:unistring",
     ],
 )
 

@@ -106,13 +106,18 @@ static void add_cut(struct buf *line, const char *cell, size_t width) {
         text_add(line, rest);
         return;
     }
-    for (size_t i = 0; i + 1 < width; i++) {
+    size_t left = width - 1;
+    for (;;) {
         size_t size = utf8_character(rest);
         ASSERT(size > 0);
+        const size_t columns = text_columns(slice_make(rest.data, size));
+        if (columns > left) { break; }
+        left -= columns;
         text_add(line, slice_make(rest.data, size));
         rest = slice_make(rest.data + size, rest.size - size);
     }
     text_add_string(line, "…");
+    add_spaces(line, left);
 }
 
 static void print_row(const struct table *self, FILE *out, const size_t widths[TABLE_COLUMNS_MAX],

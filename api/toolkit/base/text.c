@@ -2,17 +2,21 @@
 // Escapes are bytes (\xNN), not code points: keys and values are byte strings, and a form that can
 // be typed back must not depend on whether they happen to be UTF-8. Besides the C0 and C1 controls
 // the bidirectional controls are escaped, because a stored value could otherwise rearrange the line
-// that an operator reads. Base64 is written out here: OpenSSL's decoder takes white space and does
-// not say how much padding it dropped.
+// that an operator reads.
 #include "api/toolkit/base/text.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/hlc/hlc.h"
 
+#include <openssl/evp.h>
+#include <unistr.h>
+#include <uniwidth.h>
+
 #include <assert.h>
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,11 +55,8 @@ void text_addf(struct buf *out, const char *format, ...) {
 // --- Characters
 
 static uint32_t code_point(struct slice in, size_t size) {
-    static const uint8_t first_bits[] = {0, 0x7f, 0x1f, 0x0f, 0x07};
-    uint32_t v = in.data[0] & first_bits[size];
-    for (size_t i = 1; i < size; i++) {
-        v = v << 6 | (in.data[i] & 0x3f);
-    }
+    ucs4_t v = 0;
+    (void)u8_mbtouc(&v, in.data, size);
     return v;
 }
 
@@ -68,14 +69,7 @@ static bool is_printable(uint32_t character) {
 }
 
 size_t text_columns(struct slice in) {
-    size_t columns = 0;
-    while (in.size > 0) {
-        size_t size = utf8_character(in);
-        size = size == 0 ? 1 : size;
-        in = slice_make(in.data + size, in.size - size);
-        columns++;
-    }
-    return columns;
+    return (size_t)u8_width(in.data, in.size, "UTF-8");
 }
 
 bool text_is_named(struct slice text, const char *name) {
@@ -233,46 +227,35 @@ bool text_has_letter_escape(const char *text) {
 
 // --- Base64 and hexadecimal
 
-static const char base64_digits[] =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+static uint8_t *reserve(struct buf *out, size_t size) {
+    if (size > INT_MAX || buf_reserve(out, size) != STATUS_OK) {
+        FATAL("out of memory: cannot allocate %zu bytes", size);
+    }
+    return out->data + out->size;
+}
 
 void text_base64(struct buf *out, struct slice in) {
-    for (size_t i = 0; i < in.size; i += 3) {
-        size_t count = in.size - i < 3 ? in.size - i : 3;
-        uint32_t bits = (uint32_t)in.data[i] << 16;
-        bits |= count > 1 ? (uint32_t)in.data[i + 1] << 8 : 0;
-        bits |= count > 2 ? in.data[i + 2] : 0;
-        char group[4] = {base64_digits[bits >> 18], base64_digits[bits >> 12 & 63], '=', '='};
-        if (count > 1) { group[2] = base64_digits[bits >> 6 & 63]; }
-        if (count > 2) { group[3] = base64_digits[bits & 63]; }
-        text_add(out, slice_make(group, sizeof(group)));
-    }
+    uint8_t *to = reserve(out, (in.size + 2) / 3 * 4 + 1);
+    out->size += (size_t)EVP_EncodeBlock(to, in.data, (int)in.size);
 }
 
-static int base64_value(uint8_t digit) {
-    const char *at = digit == 0 ? NULL : strchr(base64_digits, digit);
-    return at == NULL ? -1 : (int)(at - base64_digits);
-}
-
+// OpenSSL counts padding as data and takes it anywhere. It also ignores the bits below the padding,
+// which must be zero, or two texts would mean the same bytes.
 enum status text_unbase64(struct buf *out, struct slice in) {
+    if (in.size == 0) { return STATUS_OK; }
     if (in.size % 4 != 0) { return STATUS_INVALID_ARGUMENT; }
-    for (size_t i = 0; i < in.size; i += 4) {
-        const uint8_t *group = in.data + i;
-        bool last = i + 4 == in.size;
-        size_t padding = last && group[3] == '=' ? (group[2] == '=' ? 2 : 1) : 0;
-        uint32_t bits = 0;
-        for (size_t k = 0; k < 4; k++) {
-            int value = k < 4 - padding ? base64_value(group[k]) : 0;
-            if (value < 0) { return STATUS_INVALID_ARGUMENT; }
-            bits = bits << 6 | (uint32_t)value;
-        }
-        // Bits below the padding must be zero, or two texts would mean the same bytes.
-        if ((padding == 1 && (bits & 0xff) != 0) || (padding == 2 && (bits & 0xffff) != 0)) {
-            return STATUS_INVALID_ARGUMENT;
-        }
-        const uint8_t bytes[3] = {(uint8_t)(bits >> 16), (uint8_t)(bits >> 8), (uint8_t)bits};
-        text_add(out, slice_make(bytes, 3 - padding));
+    const uint8_t *last = in.data + in.size - 4;
+    const int padding = (last[2] == '=') + (last[3] == '=');
+    const size_t size = in.size / 4 * 3;
+    uint8_t *to = reserve(out, size);
+    if (memchr(in.data, '=', in.size - 4) != NULL ||
+        EVP_DecodeBlock(to, in.data, (int)in.size) != (int)size) {
+        return STATUS_INVALID_ARGUMENT;
     }
+    uint8_t canonical[5];
+    (void)EVP_EncodeBlock(canonical, to + size - 3, 3 - padding);
+    if (memcmp(canonical, last, 4) != 0) { return STATUS_INVALID_ARGUMENT; }
+    out->size += size - (size_t)padding;
     return STATUS_OK;
 }
 

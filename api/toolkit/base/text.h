@@ -47,7 +47,7 @@ bool text_has_letter_escape(const char *text);
 bool text_is_named(struct slice text, const char *name);
 // Returns the text without white space at its ends.
 struct slice text_trim(struct slice s);
-// LIMIT: counts characters; wide and combining ones are not told apart, their columns misalign.
+// A wide character takes two columns, and a combining one none.
 size_t text_columns(struct slice in);
 
 void text_base64(struct buf *out, struct slice in);

@@ -66,6 +66,24 @@ static void test_table_print_cuts_elastic_columns_to_the_width(void **state) {
     table_deinit(&table);
 }
 
+// Goal: columns follow the width of characters on a terminal, also where a cell is cut.
+static void test_table_print_aligns_wide_and_combining_characters(void **state) {
+    (void)state;
+    struct table table;
+    table_init(&table, columns, 3);
+    fill(&table, "東京都千代田区", 1, "x");
+    fill(&table, "e\xcc\x81", 2, "y");
+    assert_printed(&table, (struct table_style){0}, false,
+                   "NAME            COUNT  STATE\n"
+                   "東京都千代田区      1  x\n"
+                   "e\xcc\x81                   2  y\n");
+    assert_printed(&table, (struct table_style){.width = 22}, false,
+                   "NAME      COUNT  STATE\n"
+                   "東京都…       1  x\n"
+                   "e\xcc\x81             2  y\n");
+    table_deinit(&table);
+}
+
 // Goal: a table without rows still names its columns; an empty cell keeps its place.
 static void test_table_print_shows_titles_of_an_empty_table(void **state) {
     (void)state;
@@ -121,6 +139,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_table_print_aligns_columns),
         cmocka_unit_test(test_table_print_cuts_elastic_columns_to_the_width),
+        cmocka_unit_test(test_table_print_aligns_wide_and_combining_characters),
         cmocka_unit_test(test_table_print_shows_titles_of_an_empty_table),
         cmocka_unit_test(test_table_cell_escapes_control_characters),
         cmocka_unit_test(test_table_print_colours_titles_on_request),
