@@ -196,7 +196,7 @@ static void seed_join(const struct fuzz_seeds *seeds) {
     fuzz_seed_buf(seeds, &buf);
     join_welcome_encode(&w, &cluster);
     fuzz_seed_buf(seeds, &buf);
-    cluster.version = cluster.founded_version = CLUSTER_VERSION_REBUILD;
+    cluster.version = cluster.founded_version = CLUSTER_VERSION_MIN;
     cluster.rebuild = (struct catalog_rebuild){
         1, CATALOG_REBUILD_NODE_LEAP,
         .recovery = {{1}, 1, .epoch = SHARD_RECOVERY_LEAP, .reason = "fire"}};

@@ -472,9 +472,7 @@ static void look(void *ctx, struct replica *replica) {
     }
     record->hollow[self->node->position] = f.health == RAFT_HOLLOW;
     bool *unstaged = &record->unstaged[self->node->position];
-    *unstaged = f.health == RAFT_HOLLOW &&
-                (*unstaged || self->node->lacks_space ||
-                 !env_has_version(&self->node->env, CLUSTER_VERSION_RANGE_STAGES));
+    *unstaged = f.health == RAFT_HOLLOW && (*unstaged || self->node->lacks_space);
     record->members[self->node->position] = *replica_members(replica);
     record->committed_members[self->node->position] = *replica_members_committed(replica);
     uint64_t *commit = &record->commits[self->node->position];

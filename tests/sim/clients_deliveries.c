@@ -12,7 +12,7 @@
 
 enum { TOPIC = 3, VALUE_SIZE = 32, MS = 1000000, POISON_EVERY = 5, REFUSALS_MAX = 2 };
 enum { DELIVERIES_MAX = 3, MAILS_BEFORE_DELETION = 40 };
-enum { STEP_LIMIT = TOPIC + 1, STEP_CREATE_DOOMED, STEP_DELETE };  // of the keeper, from version 11
+enum { STEP_LIMIT = TOPIC + 1, STEP_CREATE_DOOMED, STEP_DELETE };  // of the keeper
 
 static struct sim_mail *mail_of(struct sim_world *world, const struct command_outbox_row *row) {
     struct sim_mail *mail = &world->deliveries.mails[row->emit.payload.data[0]];
@@ -29,9 +29,8 @@ static struct command_act act_on(const struct sim_world *world, const struct sim
         .delivery.tries = copy->tries};
 }
 
-// Before an upgrade, answers name no delivery, so a duplicate may count.
-static bool may_be_dead(const struct sim_world *world, const struct sim_mail *mail) {
-    return mail->refusals > 0 || mail->deliveries >= DELIVERIES_MAX || world->plan.old_version != 0;
+static bool may_be_dead(const struct sim_mail *mail) {
+    return mail->refusals > 0 || mail->deliveries >= DELIVERIES_MAX;
 }
 
 // --- Producers and the keeper ---
@@ -65,12 +64,6 @@ static bool ask_emit(struct sim_actor *actor) {
     return true;
 }
 
-static bool is_upgraded(const struct sim_world *world) {
-    const struct sim_node *first = &world->nodes[0];
-    return first->up && first->core != NULL &&
-           node_core_cluster_version(first->core) >= CLUSTER_VERSION_RETRIES;
-}
-
 static bool ask_keeper(struct sim_actor *actor) {
     struct sim_world *world = actor->call.world;
     struct sim_deliveries *load = &world->deliveries;
@@ -86,7 +79,7 @@ static bool ask_keeper(struct sim_actor *actor) {
                                               TOPIC,
                                               UINT8_MAX,
                                               {false, REFUSALS_MAX, 700, .bytes_max = UINT32_MAX}});
-    } else if (load->keeper_step == STEP_LIMIT && is_upgraded(world)) {
+    } else if (load->keeper_step == STEP_LIMIT) {
         struct catalog_alter_topic limit = {world->keyspace, TOPIC, CATALOG_SET_DELIVERIES_MAX,
                                             COMMAND_TOPIC_DEFAULT};
         limit.settings.deliveries_max = DELIVERIES_MAX;
@@ -132,7 +125,7 @@ static bool has_record(const struct sim_node *node, struct command_effect effect
 static void judge_dead(struct sim_world *world, struct shard_id shard,
                        const struct command_outbox_row *row) {
     const struct command_effect effect = {row->key, TOPIC, row->position};
-    if (!may_be_dead(world, mail_of(world, row))) {
+    if (!may_be_dead(mail_of(world, row))) {
         sim_fail(world, "deliveries: one is dead without a refusal, and below the delivery limit");
     }
     for (const struct sim_node *it = world->nodes; it < world->nodes + world->plan.node_count;
@@ -228,7 +221,7 @@ static enum command_act_kind receive(struct sim_world *world, const struct sim_c
         receiver_by_position(last, copy->position, busy || (poison && !world->clients_stop));
     mail->worked += verdict == RECEIVER_WORKED;
     // A dead letter that is sent back may have been accepted as a late copy: only its id tells.
-    if (mail->worked_by_id > 1 || (mail->worked > 1 && !may_be_dead(world, mail))) {
+    if (mail->worked_by_id > 1 || (mail->worked > 1 && !may_be_dead(mail))) {
         sim_fail(world, "deliveries: one was accepted twice");
     }
     if (verdict != RECEIVER_FAILED) { return COMMAND_DONE; }
@@ -277,7 +270,7 @@ static void deliver(void *ctx, const struct command_outbox_row *row, uint32_t tr
     struct sim_mail *mail = mail_of(world, row);
     if (mail->doomed) { sim_fail(world, "deliveries: one came from another topic"); }
     if (tries <= row->retry.counts.last) { sim_fail(world, "deliveries: a count went back"); }
-    if (row->retry.counts.failures > mail->deliveries && world->plan.old_version == 0) {
+    if (row->retry.counts.failures > mail->deliveries) {
         sim_fail(world, "deliveries: one failed more often than it was delivered");
     }
     real_time_saw(&world->scenarios.real_time, row->position.commit);

@@ -312,7 +312,6 @@ static void take_outcome(struct sim_expiry_client *self, const struct router_res
 
 // A refusal of a repeat tells nothing of the first attempt.
 static void told_commit(struct sim_expiry_client *self, const struct router_result *result) {
-    struct sim_world *world = world_of(self);
     const enum status st = result == NULL ? STATUS_UNKNOWN_OUTCOME : result->status;
     if (st == STATUS_OK || (st == STATUS_CONDITION_FAILED && !self->repeats)) {
         take_outcome(self, result);
@@ -320,13 +319,6 @@ static void told_commit(struct sim_expiry_client *self, const struct router_resu
         self->call->told = EXPIRY_REFUSED;
     }
     self->repeats = st == STATUS_UNKNOWN_OUTCOME && prng_chance(&self->actor.prng, 1, 2);
-    if (st != STATUS_OK || self->call->writes[0].ttl == 0) { return; }
-    for (const struct sim_node *node = world->nodes; node < world->nodes + world->plan.node_count;
-         node++) {
-        if (node->up && node->spoken < CLUSTER_VERSION_10) {
-            sim_fail(world, "expiry: a put has an end, which node %u does not know", node->id.v);
-        }
-    }
 }
 
 // A read of one shard ends in the very turn in which its gateway, as that shard's leader, answers

@@ -123,8 +123,7 @@ bool sim_grants_are_equal(struct sim_world *world) {
         const struct sim_node *node = &world->nodes[i];
         if (!node->up || !hold_the_same(newest, node_core_catalog(node->core))) { return false; }
         const struct catalog_node *record = catalog_node(newest, node->id);
-        const bool named = catalog_cluster_version(newest) >= CLUSTER_VERSION_9;
-        if (record != NULL && named != (record->certificate[0] != '\0')) { return false; }
+        if (record != NULL && record->certificate[0] == '\0') { return false; }
     }
     judge(self);
     return true;

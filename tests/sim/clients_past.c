@@ -23,11 +23,6 @@ static struct hlc_ts draw_past(struct sim_past *self) {
     return (struct hlc_ts){self->latest.v > age ? self->latest.v - age : 1};
 }
 
-static bool has_version(const struct sim_world *world, uint32_t version) {
-    const struct catalog *catalog = sim_newest_catalog(world);
-    return catalog != NULL && catalog_cluster_version(catalog) >= version;
-}
-
 static void ask_alter(struct sim_past *self) {
     const struct sim_world *world = self->actor.call.world;
     struct codec_writer w = sim_call_set(&self->actor.call, COMMAND_CATALOG, SLICE_EMPTY);
@@ -42,8 +37,7 @@ static void ask_pin(struct sim_past *self, struct sim_past_call *call) {
     struct command_retain order = {COMMAND_RETAIN_PIN,
                                    prng_chance(prng, 1, 4) ? HLC_ZERO : draw_past(self),
                                    self->count + 1, .ttl_us = prng_between(prng, 1, PIN_US_MAX)};
-    order.effects =
-        self->count % 4 != 0 && has_version(self->actor.call.world, CLUSTER_VERSION_BACKUP_RECORDS);
+    order.effects = self->count % 4 != 0;
     struct slice key = key_of(call);
     for (uint32_t i = self->count; call->kind == SIM_PAST_UNPIN && i > 0; i--) {
         struct sim_past_call *pin = &self->calls[i - 1];
@@ -98,9 +92,7 @@ static bool ask(struct sim_actor *actor) {
     if (prng_chance(&actor->prng, 1, 20)) {
         call->kind = prng_chance(&actor->prng, 3, 4) ? SIM_PAST_PIN : SIM_PAST_UNPIN;
     }
-    if (!self->has_retention && has_version(world, CLUSTER_VERSION_8)) {
-        call->kind = SIM_PAST_ALTER;
-    }
+    if (!self->has_retention) { call->kind = SIM_PAST_ALTER; }
     if (call->kind == SIM_PAST_ALTER) { ask_alter(self); }
     if (call->kind == SIM_PAST_PIN || call->kind == SIM_PAST_UNPIN) { ask_pin(self, call); }
     if (call->kind == SIM_PAST_READ) { ask_read(self, call); }

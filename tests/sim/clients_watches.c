@@ -175,8 +175,7 @@ static void open_watch(struct sim_stream *stream) {
     if (stream->world->plan.strict && self->origin.v == 0 && self->resolved.v == 0) {
         self->origin_min = stream->world->scenarios.real_time.seen;
     }
-    if (self->wants_expirations &&
-        node_core_cluster_version(stream->node->core) >= CLUSTER_VERSION_WATCH_EXPIRY) {
+    if (self->wants_expirations) {
         self->expirations_after = hlc_smaller(self->expirations_after, self->resolved);
     }
     const bool expirations = !hlc_equal(self->expirations_after, HLC_MAX);

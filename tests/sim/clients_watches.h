@@ -31,7 +31,7 @@ struct sim_watcher {
     struct hlc_ts resolved;
     struct hlc_ts latest;  // of the changes of the present stream
     bool wants_expirations;
-    struct hlc_ts expirations_after;  // HLC_MAX until the cluster version allows them
+    struct hlc_ts expirations_after;  // HLC_MAX = it does not ask for them
     // Sums of the hashes of changes: those up to `resolved`, and those above.
     uint64_t sum;
     uint64_t open_sum;

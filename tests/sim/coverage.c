@@ -65,7 +65,7 @@ uint32_t sim_coverage_missing(const struct sim_coverage *self) {
 }
 
 static void print_versions(const struct sim_coverage *self, FILE *out) {
-    for (uint32_t first = 1; first <= CLUSTER_VERSION_MAX; first++) {
+    for (uint32_t first = CLUSTER_VERSION_MIN; first <= CLUSTER_VERSION_MAX; first++) {
         for (uint32_t last = first; last <= CLUSTER_VERSION_MAX; last++) {
             if (self->versions[first][last] == 0) { continue; }
             (void)fprintf(out, "cluster version %u", first);

@@ -348,9 +348,7 @@ static void lose(struct sim_faults *self, enum sim_fault kind) {
     uint64_t down = draw_duration(self);
     bool wipes = kind == SIM_FAULT_WIPE;
     if (!wipes) { sim_sectors_break_all(world, &self->prng); }
-    if (wipes && node->position < world->plan.member_count && !sim_plan_heals(&world->plan)) {
-        return;
-    }
+    if (wipes && node->position < world->plan.member_count && !world->plan.operates) { return; }
     if (!node->up || !sim_damage_allowed(world, node)) { return; }
     if (wipes && !has_identity_left(world)) { return; }
     sim_node_crash(node);
@@ -482,7 +480,6 @@ static void begin(struct sim_faults *self, enum sim_fault kind) {
     case SIM_FAULT_CLOCK_RATE:
     case SIM_FAULT_SLOW_CPU:
     case SIM_FAULT_REPLAY:
-    case SIM_FAULT_OLD_FORMAT:
     case SIM_FAULT_COUNT:
         break;
     }
@@ -500,7 +497,7 @@ static bool is_standing(enum sim_fault kind) {
         UINT64_C(1) << SIM_FAULT_DROP | UINT64_C(1) << SIM_FAULT_DUPLICATE |
         UINT64_C(1) << SIM_FAULT_REORDER | UINT64_C(1) << SIM_FAULT_SLOW_NET |
         UINT64_C(1) << SIM_FAULT_CLOCK_RATE | UINT64_C(1) << SIM_FAULT_SLOW_CPU |
-        UINT64_C(1) << SIM_FAULT_REPLAY | UINT64_C(1) << SIM_FAULT_OLD_FORMAT;
+        UINT64_C(1) << SIM_FAULT_REPLAY;
     return (standing >> kind & 1) != 0;
 }
 

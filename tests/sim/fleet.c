@@ -118,7 +118,7 @@ void fleet_start(struct fleet *self, uint32_t node) {
         config.members[i].v = i + 1;
     }
     config.founded_version = config.cluster_version =
-        node == self->late_node ? CLUSTER_VERSION_10 : fleet_version;
+        node == self->late_node ? CLUSTER_VERSION_MIN : fleet_version;
     config.env = &at->env;
     config.clock_floor = at->mark;
     config.rebuild = at->rebuild;
@@ -422,4 +422,13 @@ void fleet_corrupt_entry(struct fleet *self, uint32_t node, uint64_t shard, uint
     const enum status st = sim_engine_overwrite(self->nodes[node].log_engine, ENGINE_LOG,
                                                 slice_make(key, sizeof(key)), SLICE_LITERAL(""));
     ASSERT(st == STATUS_OK);
+}
+
+void fleet_damage_stored_catalog(struct fleet *self, uint32_t node) {
+    struct engine *engine = self->nodes[node].data_engine;
+    struct engine_batch *batch = engine_batch_create(engine);
+    engine_put(batch, ENGINE_LOCAL, SLICE_LITERAL("\xC4"), SLICE_LITERAL("damaged"));
+    const enum status st = engine_write(engine, batch, false);
+    ASSERT(st == STATUS_OK);
+    engine_batch_destroy(batch);
 }

@@ -60,7 +60,7 @@ struct fleet {
     struct homes_limits home_limits;       // for nodes that start later
     uint32_t machines[FLEET_IDS_MAX + 1];  // by id: whose peer address it uses; 0 = its own
     uint32_t hosts[FLEET_IDS_MAX + 1];     // by id: its `host` setting; 0 = none
-    uint32_t late_node;                    // starts at cluster version 10, and stores no later one
+    uint32_t late_node;                    // starts at CLUSTER_VERSION_MIN, and stays there
     bool (*drops)(enum peer_message_type type, struct slice body);  // may be NULL
     struct buf payload;                                             // of the next call
     struct buf answer;                                              // of the latest
@@ -104,3 +104,5 @@ uint64_t fleet_get_at(struct fleet *self, uint32_t through, struct slice key,
                       struct command_snapshot snapshot);
 // Makes an entry of a node's Raft log unreadable.
 void fleet_corrupt_entry(struct fleet *self, uint32_t node, uint64_t shard, uint64_t index);
+// Damages the copy of the catalog that a stopped node has stored.
+void fleet_damage_stored_catalog(struct fleet *self, uint32_t node);

@@ -1,19 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// The records of a cross-shard transaction expire without its gateway: by the watermark, or before
-// cluster version 13 by a later FORGET.
+// The records of a cross-shard transaction expire without its gateway, by the watermark.
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_split.h"
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 #include "txn/apply/apply_sweep.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 #define KEY(name) SLICE_LITERAL("\0\0\0\1" name)
 enum {
@@ -94,6 +89,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup, teardown);
+
 static void collect_garbage_for(uint32_t ms) {
     for (uint32_t at = 0; at < ms; at += 1000) {
         fleet_run(fleet, 1000);
@@ -111,8 +108,7 @@ static void collect_garbage_for(uint32_t ms) {
 }
 
 // Regression: nobody sent FORGET again, so the records stayed forever.
-static void test_records_expire_without_their_gateway(void **state) {
-    (void)state;
+TEST(test_records_expire_without_their_gateway) {
     assert_int_equal(count_records(KEY("a")), NODES);
     collect_garbage_for(PATIENCE_MS);
     assert_int_equal(count_records(KEY("a")), 0);
@@ -129,8 +125,7 @@ static void on_split(struct node_split_call *call, enum status st,
 
 // Regression: such a record also kept the space that a split had closed, and while a shard lists a
 // closed space, none of its later records is dropped.
-static void test_records_expire_after_a_split(void **state) {
-    (void)state;
+TEST(test_records_expire_after_a_split) {
     static struct node_split_call split;
     split = (struct node_split_call){KEY("f"), .deadline_ns = fleet->now_ns + 3000000000,
                                      .done = on_split};
@@ -147,8 +142,7 @@ static void test_records_expire_after_a_split(void **state) {
 }
 
 // Regression: the merge joined two commits with one id in a record that never expired.
-static void test_a_reused_id_expires_after_a_merge(void **state) {
-    (void)state;
+TEST(test_a_reused_id_expires_after_a_merge) {
     commit_and_crash(KEY("r"), KEY("x"));
     struct codec_writer w = fleet_writer(fleet);
     catalog_plan_merge_encode(&w, shard_of(KEY("r")), 1);
@@ -164,15 +158,6 @@ static void test_a_reused_id_expires_after_a_merge(void **state) {
     assert_int_equal(count_records(KEY("n")), 0);
 }
 
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_records_expire_without_their_gateway),
-        TEST(test_records_expire_after_a_split),
-        TEST(test_a_reused_id_expires_after_a_merge),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    fleet_version = CLUSTER_VERSION_RECEIPTS - 1;
-    return failed | cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -214,10 +214,7 @@ static bool resolve_removed(struct sim_world *world, struct sim_node *gateway,
 static uint32_t draw_heir(struct sim_world *world, const struct catalog *catalog) {
     struct sim_homes *self = &world->homes;
     const uint32_t heir = self->current.keyspaces[prng_below(&self->prng, self->current.count)];
-    if (catalog_cluster_version(catalog) < CLUSTER_VERSION_HOME_STATES ||
-        catalog_frozen_homes(catalog, heir) == 0) {
-        return 0;
-    }
+    if (catalog_frozen_homes(catalog, heir) == 0) { return 0; }
     const bool is_due = self->thaws || (!world->clients_stop && prng_chance(&self->prng, 1, 30));
     return is_due && !has_heir(catalog, heir) ? heir : 0;
 }
@@ -227,7 +224,6 @@ static void expect_copy(struct sim_world *world, const struct catalog *catalog, 
     const struct shard_homes *homes = &world->homes.current;
     const uint32_t first = catalog_keyspace_by_id(catalog, homes->keyspaces[0])->homes.count;
     const uint32_t end = first + (uint32_t)__builtin_popcount(added);
-    if (catalog_cluster_version(catalog) < CLUSTER_VERSION_HOME_STATES) { return; }
     for (uint32_t i = 0; i < homes->count; i++) {
         if (sim_homes_region(catalog, homes->keyspaces[i]) != 0) { continue; }
         for (uint32_t number = first; number < end && number < SHARD_HOME_NUMBERS; number++) {
@@ -317,7 +313,7 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
     const struct catalog *catalog = sim_newest_catalog(world);
     struct sim_node *gateway = sim_draw_gateway(world, &self->prng);
     self->is_settled = false;
-    if (catalog == NULL || catalog_cluster_version(catalog) < CLUSTER_VERSION_HOMES) { return; }
+    if (catalog == NULL) { return; }
     note_homes(self, catalog);
     if (gateway == NULL || self->call.active) { return; }
     struct codec_writer w = sim_call_set(&self->call, COMMAND_CATALOG, SLICE_EMPTY);

@@ -270,9 +270,7 @@ static void remove_with_heir(struct audit *self) {
 // A home that was removed by force has taken its rights with it, until an heir is named.
 static bool may_sell_all(struct sim_world *world) {
     struct sim_homes *homes = &world->homes;
-    if (world->failed || !sim_upgrade_has_reached(world, CLUSTER_VERSION_HOME_STATES)) {
-        return homes->removed == 0;
-    }
+    if (world->failed) { return homes->removed == 0; }
     homes->thaws = true;
     homes->is_settled = false;
     return await_ready(world, "an heir named");

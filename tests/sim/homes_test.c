@@ -23,7 +23,7 @@ static void set_register(uint32_t home, int64_t digit) {
     assert_int_equal(finish(&change), STATUS_OK);
 }
 
-// Regression: the register was sent without its type, so its home took the echo for a removal.
+// If the register were sent without its type, its home would take the echo for a removal.
 TEST(test_a_write_survives_before_the_upgrade_is_stored) {
     late_node = 2;  // of A
     create(2, 1, (struct homes_limits){0});
@@ -37,14 +37,14 @@ TEST(test_a_write_survives_before_the_upgrade_is_stored) {
     await_sum(A, 17);
 }
 
-static void start_at_version_1(struct node_core_config *config) {
-    config->founded_version = config->cluster_version = CLUSTER_VERSION_1;
+static void start_before_the_upgrade(struct node_core_config *config) {
+    config->founded_version = config->cluster_version = CLUSTER_VERSION_MIN;
 }
 
 // Regression: the outcome's hash covered the list of homes, so a retry looked like another commit.
 TEST(test_a_sale_is_retried_before_the_upgrade_is_stored) {
     create(3, 1, (struct homes_limits){0});
-    fleet->configure = start_at_version_1;
+    fleet->configure = start_before_the_upgrade;
     restart(B);
     const uint64_t txn_count = fleet->txn_count;
     for (uint32_t attempt = 0; attempt < 2; attempt++) {

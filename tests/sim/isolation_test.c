@@ -13,15 +13,12 @@
 #include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_range.h"
+#include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
 #include "txn/command/command_split.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include <cmocka.h>
 
 #define HOME     shard_home_keyspace(1, 0)
 #define LOW      SLICE_LITERAL("\x10\0\0\x10low")
@@ -77,6 +74,8 @@ static int teardown(void **state) {
     fleet_destroy(fleet);
     return 0;
 }
+
+TEST_FIXTURE(setup, teardown);
 
 static void isolate(void) {
     for (uint32_t node = FIRST; node <= GATEWAY; node++) {
@@ -177,8 +176,7 @@ static void plan_merge(void) {
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
 }
 
-static void test_an_ordinary_keyspace_serves_after_a_short_outage(void **state) {
-    (void)state;
+TEST(test_an_ordinary_keyspace_serves_after_a_short_outage) {
     isolate();
     outage(HOUR_US / 60);
     assert_int_equal(fleet_get(fleet, GATEWAY, ORDINARY), 1);
@@ -186,8 +184,7 @@ static void test_an_ordinary_keyspace_serves_after_a_short_outage(void **state) 
     assert_false(node_core_was_confirmed(core(GATEWAY)));
 }
 
-static void test_only_homes_commit_after_a_long_outage(void **state) {
-    (void)state;
+TEST(test_only_homes_commit_after_a_long_outage) {
     isolate();
     outage(WEEK_US);
     expect_service();
@@ -206,8 +203,7 @@ static void test_only_homes_commit_after_a_long_outage(void **state) {
     assert_int_equal(fleet_put(fleet, FIRST, ORDINARY, 3), STATUS_OK);
 }
 
-static void test_the_clocks_of_a_region_do_not_raise_its_time(void **state) {
-    (void)state;
+TEST(test_the_clocks_of_a_region_do_not_raise_its_time) {
     isolate();
     for (uint32_t node = FIRST; node <= GATEWAY; node++) {
         fleet->nodes[node].wall_offset_us = WEEK_US;
@@ -219,8 +215,7 @@ static void test_the_clocks_of_a_region_do_not_raise_its_time(void **state) {
     assert_false(node_core_may_coordinate(core(FIRST), NULL));
 }
 
-static void test_nodes_that_lag_differently_work_together(void **state) {
-    (void)state;
+TEST(test_nodes_that_lag_differently_work_together) {
     isolate();
     for (uint32_t node = GATEWAY; node > FIRST; node--) {
         fleet_stop(fleet, node);
@@ -234,8 +229,7 @@ static void test_nodes_that_lag_differently_work_together(void **state) {
     commit(GATEWAY, UINT32_MAX, LOW, true);
 }
 
-static void test_doubt_does_not_delay_a_failover(void **state) {
-    (void)state;
+TEST(test_doubt_does_not_delay_a_failover) {
     isolate();
     outage(WEEK_US);
     fleet_run(fleet, 5 * SECOND);
@@ -244,8 +238,7 @@ static void test_doubt_does_not_delay_a_failover(void **state) {
     assert_int_not_equal(leader(), 0);
 }
 
-static void test_a_sound_clock_outside_the_home_does_not_pause_it(void **state) {
-    (void)state;
+TEST(test_a_sound_clock_outside_the_home_does_not_pause_it) {
     isolate();
     outage(WEEK_US);
     assert_true(node_core_clock_trust(core(GATEWAY)));
@@ -267,8 +260,7 @@ static void expect_retries_to_change_nothing(void) {
     assert_int_equal(fleet_get(fleet, FIRST, HIGH), 3);
 }
 
-static void test_a_retry_counts_once_after_time_jumps(void **state) {
-    (void)state;
+TEST(test_a_retry_counts_once_after_time_jumps) {
     isolate();
     outage(WEEK_US);
     for (uint64_t id = 1; id <= 3; id++) {
@@ -285,8 +277,7 @@ static void test_a_retry_counts_once_after_time_jumps(void **state) {
     expect_retries_to_change_nothing();
 }
 
-static void test_history_lasts_one_retention_period(void **state) {
-    (void)state;
+TEST(test_history_lasts_one_retention_period) {
     struct codec_writer w = fleet_writer(fleet);
     catalog_alter_keyspace_encode(
         &w, &(struct catalog_alter_keyspace){HOME, CATALOG_ALTER_RETENTION, .retention_ms = 10000});
@@ -305,8 +296,7 @@ static void test_history_lasts_one_retention_period(void **state) {
     }
 }
 
-static void test_an_unreported_split_survives_a_restart(void **state) {
-    (void)state;
+TEST(test_an_unreported_split_survives_a_restart) {
     const struct shard_id right = fleet_take_shard_id(fleet, 1);
     isolate();
     split(right);
@@ -317,8 +307,7 @@ static void test_an_unreported_split_survives_a_restart(void **state) {
     assert_non_null(catalog_shard(fleet_catalog(fleet, 1), right));
 }
 
-static void test_an_unreported_merge_survives_a_restart(void **state) {
-    (void)state;
+TEST(test_an_unreported_merge_survives_a_restart) {
     plan_merge();
     AWAIT(replica_is_ceded(fleet_replica(fleet, FIRST, RIGHT)))
     isolate();
@@ -346,8 +335,7 @@ static void expect_home_in_region(void) {
     }
 }
 
-static void test_a_home_stays_in_a_region_that_counts_as_dead(void **state) {
-    (void)state;
+TEST(test_a_home_stays_in_a_region_that_counts_as_dead) {
     set(CATALOG_KEY_NODES_DEAD_AFTER_MS, 2000);
     set(CATALOG_KEY_NODES_DEAD_AFTER_MANY_MS, 2000);
     isolate();
@@ -366,18 +354,9 @@ static void test_a_home_stays_in_a_region_that_counts_as_dead(void **state) {
     expect_home_in_region();
 }
 
-static void damage_stored_catalog(void) {
-    struct engine *engine = fleet->nodes[GATEWAY].data_engine;
-    struct engine_batch *batch = engine_batch_create(engine);
-    engine_put(batch, ENGINE_LOCAL, SLICE_LITERAL("\xC4"), SLICE_LITERAL("damaged"));
-    assert_int_equal(engine_write(engine, batch, false), STATUS_OK);
-    engine_batch_destroy(batch);
-}
-
-static void test_a_damaged_copy_is_replaced(void **state) {
-    (void)state;
+TEST(test_a_damaged_copy_is_replaced) {
     fleet_stop(fleet, GATEWAY);
-    damage_stored_catalog();
+    fleet_damage_stored_catalog(fleet, GATEWAY);
     fleet_start(fleet, GATEWAY);
     assert_int_equal(catalog_version(fleet_catalog(fleet, GATEWAY)), 0);
     fleet_run(fleet, SECOND);
@@ -421,8 +400,7 @@ static void restart_alone(uint32_t node) {
 }
 
 // Regression: a restarted node trusted no stored grant, so an isolated region refused its users.
-static void test_a_confirmed_revocation_survives_a_power_cut(void **state) {
-    (void)state;
+TEST(test_a_confirmed_revocation_survives_a_power_cut) {
     const uint32_t nodes[] = {2, GATEWAY};
     assert_non_null(fleet_replica(fleet, nodes[0], SHARD_CATALOG.v));
     for (size_t i = 0; i < sizeof(nodes) / sizeof(nodes[0]); i++) {
@@ -449,8 +427,7 @@ static void test_a_confirmed_revocation_survives_a_power_cut(void **state) {
     }
 }
 
-static void test_a_lagging_peer_brings_back_no_grant(void **state) {
-    (void)state;
+TEST(test_a_lagging_peer_brings_back_no_grant) {
     const uint64_t granted = change_grant(CATALOG_GRANT_ADD);
     AWAIT(node_grants_confirmed_by_all(core(1), granted))
     fleet->nodes[FIRST].side = 1;
@@ -460,7 +437,7 @@ static void test_a_lagging_peer_brings_back_no_grant(void **state) {
     fleet->nodes[GATEWAY].side = 1;
     fleet_stop(fleet, GATEWAY);
     fleet_run(fleet, SECOND);
-    damage_stored_catalog();
+    fleet_damage_stored_catalog(fleet, GATEWAY);
     fleet_start(fleet, GATEWAY);
     for (uint32_t loses_store = 0; loses_store <= 1; loses_store++) {
         if (loses_store) { fleet_replace_data(fleet, GATEWAY); }
@@ -478,8 +455,7 @@ static enum status missing_keyspace(uint32_t node) {
     return node_core_not_found(core(node), "keyspace", SLICE_LITERAL("new"), &err);
 }
 
-static void test_a_stale_catalog_denies_no_keyspace(void **state) {
-    (void)state;
+TEST(test_a_stale_catalog_denies_no_keyspace) {
     assert_int_equal(missing_keyspace(GATEWAY), STATUS_NOT_FOUND);
     fleet->nodes[GATEWAY].side = 1;
     fleet_run(fleet, 900);
@@ -492,8 +468,7 @@ static void test_a_stale_catalog_denies_no_keyspace(void **state) {
     AWAIT(missing_keyspace(GATEWAY) == STATUS_NOT_FOUND)
 }
 
-static void test_a_node_that_can_only_receive_denies_no_keyspace(void **state) {
-    (void)state;
+TEST(test_a_node_that_can_only_receive_denies_no_keyspace) {
     assert_int_equal(missing_keyspace(GATEWAY), STATUS_NOT_FOUND);
     for (uint32_t node = 1; node <= fleet->count; node++) {
         fleet->nodes[node].deaf_to = GATEWAY;
@@ -506,8 +481,7 @@ static void test_a_node_that_can_only_receive_denies_no_keyspace(void **state) {
 }
 
 // Regression: it still heard a quorum, but a member learns of changes only from the leader.
-static void test_a_member_without_its_leader_denies_no_keyspace(void **state) {
-    (void)state;
+TEST(test_a_member_without_its_leader_denies_no_keyspace) {
     const uint32_t member = 2;
     assert_true(replica_is_leader(fleet_replica(fleet, 1, SHARD_CATALOG.v)));
     assert_int_equal(missing_keyspace(member), STATUS_NOT_FOUND);
@@ -525,8 +499,7 @@ static void test_a_member_without_its_leader_denies_no_keyspace(void **state) {
     assert_non_null(catalog_keyspace_by_name(fleet_catalog(fleet, member), SLICE_LITERAL("new")));
 }
 
-static void test_a_lagging_member_denies_no_keyspace(void **state) {
-    (void)state;
+TEST(test_a_lagging_member_denies_no_keyspace) {
     const uint32_t member = 2;
     assert_int_equal(missing_keyspace(member), STATUS_NOT_FOUND);
     fleet->nodes[member].deaf_to_shard = SHARD_CATALOG.v;
@@ -539,31 +512,6 @@ static void test_a_lagging_member_denies_no_keyspace(void **state) {
     assert_non_null(catalog_keyspace_by_name(fleet_catalog(fleet, member), SLICE_LITERAL("new")));
 }
 
-int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(test_an_ordinary_keyspace_serves_after_a_short_outage),
-        TEST(test_only_homes_commit_after_a_long_outage),
-        TEST(test_the_clocks_of_a_region_do_not_raise_its_time),
-        TEST(test_nodes_that_lag_differently_work_together),
-        TEST(test_doubt_does_not_delay_a_failover),
-        TEST(test_a_sound_clock_outside_the_home_does_not_pause_it),
-        TEST(test_a_retry_counts_once_after_time_jumps),
-        TEST(test_history_lasts_one_retention_period),
-        TEST(test_an_unreported_split_survives_a_restart),
-        TEST(test_an_unreported_merge_survives_a_restart),
-        TEST(test_a_home_stays_in_a_region_that_counts_as_dead),
-        TEST(test_a_damaged_copy_is_replaced),
-        TEST(test_a_confirmed_revocation_survives_a_power_cut),
-        TEST(test_a_lagging_peer_brings_back_no_grant),
-        TEST(test_a_stale_catalog_denies_no_keyspace),
-        TEST(test_a_node_that_can_only_receive_denies_no_keyspace),
-        TEST(test_a_member_without_its_leader_denies_no_keyspace),
-        TEST(test_a_lagging_member_denies_no_keyspace),
-    };
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    const struct CMUnitTest legacy[] = {TEST(test_a_retry_counts_once_after_time_jumps)};
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    fleet_version = CLUSTER_VERSION_RECEIPTS - 1;
-    return failed | cmocka_run_group_tests(legacy, NULL, NULL);
 }

@@ -10,10 +10,6 @@
 #define BLOCKED_MERGE_NS UINT64_C(60000000000)
 #define DETECTION_NS     UINT64_C(1200000000)
 
-static bool has_detours(const struct sim_world *world) {
-    return sim_upgrade_has_reached(world, CLUSTER_VERSION_DETOURS);
-}
-
 static bool has_failed(struct sim_world *world) {
     return world->failed;
 }
@@ -37,7 +33,7 @@ static uint32_t find_leavers(struct sim_world *world) {
 bool sim_lasting_break_link(struct sim_world *world) {
     struct prng prng;
     prng_init(&prng, hash64(SLICE_LITERAL("broken link"), world->plan.seed));
-    if (!has_detours(world) || !prng_chance(&prng, 1, 4)) { return false; }
+    if (!prng_chance(&prng, 1, 4)) { return false; }
     const uint32_t count = world->plan.node_count;
     const uint32_t from = (uint32_t)prng_below(&prng, count);
     const uint32_t to = (from + (uint32_t)prng_between(&prng, 1, count - 1)) % count;
@@ -99,30 +95,16 @@ bool sim_lasting_never_had_quorum(const struct sim_world *world,
 
 static bool operations_have_ended(struct sim_world *world) {
     const struct catalog *catalog = sim_newest_catalog(world);
-    const bool controlled =
-        world->plan.operates && sim_upgrade_has_reached(world, CLUSTER_VERSION_PLACEMENT);
     for (uint32_t i = 0; catalog != NULL && i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
         // It takes the controller to cancel a move to a failed node.
-        const bool can_end = controlled && !sim_lasting_never_had_quorum(world, shard);
+        const bool can_end = world->plan.operates && !sim_lasting_never_had_quorum(world, shard);
         if ((shard->target_count > 0 && can_end) || shard_descriptor_is_joint(shard) ||
             shard->merge != SHARD_MERGE_NONE) {
             return false;
         }
     }
     return catalog != NULL;
-}
-
-static bool has_send_only_node(const struct sim_world *world) {
-    for (uint32_t i = 0; i < world->plan.node_count; i++) {
-        if ((world->broken >> i & 1) == 0 || !world->nodes[i].up) { continue; }
-        for (uint32_t peer = 0; peer < world->plan.node_count; peer++) {
-            if (world->net.blocked[i][peer] == 0 && world->net.blocked[peer][i] != 0) {
-                return true;
-            }
-        }
-    }
-    return false;
 }
 
 // The controller cancels a planned merge only after it has been blocked for this long.
@@ -135,9 +117,7 @@ static uint64_t merge_timeout_ns(struct sim_world *world) {
 }
 
 bool sim_lasting_await_operations(struct sim_world *world) {
-    // Only link reports reveal that a node which still sends heartbeats receives nothing.
-    const bool undetected = !has_detours(world) && has_send_only_node(world);
-    if (world->broken == 0 || undetected) { return true; }
+    if (world->broken == 0) { return true; }
     return sim_await_with(world, (struct sim_wait){"operations ended", operations_have_ended,
                                                    .under_load = true,
                                                    .pending_timeout_ns = merge_timeout_ns});

@@ -249,7 +249,6 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
     }
     const struct catalog *catalog = sim_newest_catalog(world);
     if (catalog == NULL || self->planner != NULL || self->call.active) { return; }
-    if (!sim_upgrade_has_reached(world, CLUSTER_VERSION_MIN)) { return; }
     if (!sim_losses_are_recovered(world)) {
         recover(self, catalog);
     } else if (!world->clients_stop && self->disasters < DISASTERS_MAX) {
@@ -381,7 +380,7 @@ static void await_erasure(struct sim_losses *self) {
 
 void sim_losses_erase(struct sim_losses *self) {
     const struct catalog *catalog = self->world->failed ? NULL : sim_newest_catalog(self->world);
-    if (catalog == NULL || catalog_cluster_version(catalog) < CLUSTER_VERSION_MIN) { return; }
+    if (catalog == NULL) { return; }
     if (!self->world->plan.operates) { return; }  // it is the driver that erases
     SIM_NOTE(self->world, NULL, SIM_TRACE_PHASE, "erase", 0, 0, 0);
     sim_world_cancel(self->world, &self->step);

@@ -17,7 +17,7 @@ static const struct mutant_case cases[] = {
     {SIM_MUTANT_UNKNOWN_FAILED, 60, 0},
     {SIM_MUTANT_NEW_ID, 40, 0},
     {SIM_MUTANT_STALE_READ, 20, 0},
-    {SIM_MUTANT_EAGER_NODE, 60, 1 << SIM_FAULT_CRASH_ALL},
+    {SIM_MUTANT_EAGER_NODE, 60, 1 << SIM_FAULT_WIPE},
     {SIM_MUTANT_SAME_BOOT, 300, 1 << SIM_FAULT_ORPHAN},
     {SIM_MUTANT_WILD_CLOCK, 300, 1 << SIM_FAULT_ISOLATE},
 };
@@ -33,21 +33,13 @@ static void keep_registers_only(struct sim_plan *plan) {
 // The seed that caught it; 0 = none did.
 static uint64_t hunt(const struct mutant_case *self, char failure[], size_t size) {
     const struct sim_runner runner = {.silent = true};
-    // An upgraded node starts with a stored catalog, so it can be eager only before the upgrade.
-    const bool upgrades = self->mutant == SIM_MUTANT_EAGER_NODE;
     for (uint64_t seed = 1; seed <= self->seeds_max; seed++) {
         struct sim_plan plan;
         struct sim_run_report report;
-        sim_plan_draw(&plan, upgrades ? SIM_PLAN_UPGRADE : SIM_PLAN_CURRENT, seed,
+        sim_plan_draw(&plan, SIM_PLAN_CURRENT, seed,
                       self->faults == 0 ? SIM_FAULTS_ALL : self->faults);
         if (self->faults != 0 && plan.faults == 0) { continue; }
         keep_registers_only(&plan);
-        if (upgrades) {
-            plan.old_version = CLUSTER_VERSION_1;
-            plan.keeps_version = false;
-            plan.upgrade_after_ns = plan.fault_ns;
-            plan.node_count = SIM_NODES_MAX;
-        }
         plan.mutant = self->mutant;
         sim_runner_run(&runner, &plan, &report);
         if (report.passed) { continue; }

@@ -160,8 +160,7 @@ static void fire(struct sim_world *world, struct sim_event *event) {
     // The successor of a wiped node counts its boots from 1 again.
     old |= !node_id_equal(to->id, self->to_id);
     bool lost = !to->up || old || self->sent_ns < world->net.expired_ns ||
-                world->net.blocked[link][to->position] > 0 ||
-                !sim_upgrade_may_talk(self->from, to, self->type);
+                world->net.blocked[link][to->position] > 0 || !sim_upgrade_may_talk(self->from, to);
     uint64_t hash = hash64(bytes_slice(self->body), self->type);
     if (!lost) { to->causal = hlc_larger(to->causal, self->causal); }
     SIM_NOTE(world, to, lost ? SIM_TRACE_LOST : SIM_TRACE_DELIVER, type_names[self->type],

@@ -530,14 +530,7 @@ void sim_node_start(struct sim_node *self) {
     ASSERT(!self->up);
     struct sim_world *world = self->world;
     sim_world_cancel(world, &self->restart);
-    if (self->boot > 0) {
-        world->restarts++;
-        bool mixed = (world->plan.faults >> SIM_FAULT_OLD_FORMAT & 1) != 0;
-        if (mixed && !self->upgraded) {
-            sim_disk_downgrade(self);
-            self->upgraded = prng_chance(&self->prng, 1, 3);
-        }
-    }
+    if (self->boot > 0) { world->restarts++; }
     sim_upgrade_boot(&world->upgrade, self);
     bool same = world->plan.mutant == SIM_MUTANT_SAME_BOOT;
     if (self->boot == 0 || !same) { self->boot++; }

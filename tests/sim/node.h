@@ -85,7 +85,6 @@ struct sim_node {
     struct node_versions keeping;            // on their way to the disk
     uint64_t record_ns;                      // of support, durable
     uint64_t recording_ns;                   // on its way to the disk; 0 = none
-    bool upgraded;                           // writes records as they are written today
     bool damaged;                            // lost something that others have to give back
     bool lost_data;                          // the next start replaces the data store
     bool lacks_space;                        // for staging a snapshot, in this boot

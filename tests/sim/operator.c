@@ -124,9 +124,7 @@ static bool is_stuck(const struct sim_world *world, const struct shard_descripto
 // The same members, with others in the place of those that are gone.
 static bool repair(struct sim_operator *self, struct sim_node *gateway,
                    const struct shard_descriptor *shard) {
-    if (shard_id_equal(shard->id, SHARD_CATALOG) || sim_plan_heals(&self->world->plan)) {
-        return false;
-    }
+    if (shard_id_equal(shard->id, SHARD_CATALOG) || self->world->plan.operates) { return false; }
     if (is_stuck(self->world, shard)) {  // also where no member is gone: the target was lost alone
         // A cancel that crosses a change of voters reverses it, so steady ones can do that forever.
         const bool waits = self->world->clients_stop && self->cancelled >= HASTY_CANCELS_MAX &&

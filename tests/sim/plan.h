@@ -53,7 +53,6 @@ enum sim_fault {
     SIM_FAULT_FULL_DISK,   // see full_disk.h
     SIM_FAULT_SYNC_ERROR,  // a node stops on a sync that failed
     SIM_FAULT_DISK_STALL,  // one sync hangs, for up to many seconds
-    SIM_FAULT_OLD_FORMAT,  // nodes are of the release before until they are upgraded, one by one
     SIM_FAULT_LOG_ROT,     // records of a log rot while the node is down
     SIM_FAULT_WIPE,        // a node loses everything, and comes back as another one
     SIM_FAULT_MEMBERS,     // the members of shards change
@@ -91,7 +90,7 @@ enum sim_mutant {
 
 enum sim_plan_id {
     SIM_PLAN_CURRENT,  // starts at the newest cluster version
-    SIM_PLAN_UPGRADE,  // starts at the version of a release, and upgrades under faults
+    SIM_PLAN_UPGRADE,  // starts at CLUSTER_VERSION_MIN, and upgrades under faults
     SIM_PLAN_COUNT
 };
 
@@ -203,7 +202,7 @@ struct sim_plan {
     uint32_t swap_every_ms;     // likewise for swaps
     bool read_regions;          // they change at random; `regions` is set even without homes
     bool strict;                // the mode of the main keyspace, and of those that are swapped
-    bool stamps;                // on all commits, from cluster version 12 on
+    bool stamps;                // on all commits
     bool partial_reads;
     bool backup_log;
     bool store_rebuilds;  // any fault may come with the loss of a data store
@@ -237,11 +236,6 @@ struct sim_plan {
     bool keeps_version;         // nodes get the new release, but `cluster upgrade` never runs
     uint64_t upgrade_after_ns;  // into the load: when the rolling upgrade begins; 0 = never
 };
-
-// Tells whether the driver runs from the start, and is left to replace lost nodes by itself.
-static inline bool sim_plan_heals(const struct sim_plan *self) {
-    return self->operates && self->old_version == 0;
-}
 
 // Tells whether frontiers may move. A large clock error can pass the default retention too.
 static inline bool sim_plan_collects(const struct sim_plan *self) {

@@ -10,10 +10,6 @@
 #define MS      UINT64_C(1000000)
 #define HOUR_US UINT64_C(3600000000)
 
-// The cluster versions of all releases, oldest first.
-static const uint32_t releases[] = {CLUSTER_VERSION_1, CLUSTER_VERSION_10, CLUSTER_VERSION_11,
-                                    CLUSTER_VERSION_12, CLUSTER_VERSION_13};
-
 static struct prng stream(const struct sim_plan *self, const char *name) {
     struct prng prng;
     prng_init(&prng, hash64(slice_from_string(name), hash64_u64(self->seed)));
@@ -50,13 +46,8 @@ enum sim_plan_id sim_plan_of_seed(uint64_t seed) {
 }
 
 static void draw_version(struct sim_plan *self) {
-    size_t older = 0;
-    while (older < sizeof(releases) / sizeof(releases[0]) &&
-           releases[older] < CLUSTER_VERSION_MAX) {
-        older++;
-    }
     if (self->id != SIM_PLAN_UPGRADE) { return; }
-    self->old_version = releases[between(self, "release", 0, older - 1)];
+    self->old_version = CLUSTER_VERSION_MIN;
     self->old_nodes = chance(self, "old nodes", 50);
     self->keeps_version = !has_all_features(self) && chance(self, "never finalized", 20);
     self->upgrade_after_ns = between(self, "upgrade time", 1, self->fault_ns / 4);
@@ -174,7 +165,7 @@ static void draw_faults(struct sim_plan *self) {
     if (self->disasters) {
         self->node_count = self->member_count = SIM_NODES_MAX;
         self->replicas = 3;
-    } else if (sim_plan_heals(self) && chance(self, "one founder", 33)) {
+    } else if (self->operates && chance(self, "one founder", 33)) {
         self->member_count = 1;
     }
 }
@@ -228,10 +219,8 @@ static void draw_resharding(struct sim_plan *self) {
 
 static void draw_scenarios(struct sim_plan *self) {
     self->real_schedule = self->buffer_table_size != 0 && chance(self, "real schedule", 60);
-    // The keyspace is created before any upgrade. Runs with all features come in both modes, and
-    // most have the default one.
-    self->strict = (self->old_version == 0 || self->old_version >= CLUSTER_VERSION_STRICT) &&
-                   chance(self, "strict", 70);
+    // Runs with all features come in both modes, and most have the default one.
+    self->strict = chance(self, "strict", 70);
     self->stamps = feature(self, "stamps", 50);
     self->partial_reads = feature(self, "partial reads", 30);
     self->backup_log = feature(self, "backup log", 30);
@@ -263,19 +252,11 @@ static void resolve_conflicts(struct sim_plan *self) {
         // So must a replayed commit (seed 140988). In production, it would have to be a day late.
         if (self->replay_ns_max > SIM_DELAY_NS_MAX) { self->replay_ns_max = SIM_DELAY_NS_MAX; }
     }
-    // The final phases would wait for workloads that the version never allows.
-    if (self->keeps_version && self->old_version < CLUSTER_VERSION_5) { self->streams = false; }
-    if (self->keeps_version && self->old_version < CLUSTER_VERSION_HOMES) {
-        self->region_count = 0;
-    }
     // These workloads rely on some neighbouring keys staying in one shard.
     self->halves = !self->effects && !self->streams && !self->ids && self->txn_client_count == 0;
     // After an hour of drift no two clocks would agree.
     if (self->sleeper) { self->drift_ppm = 0; }
-    // Two documented limits of leases over distance (dataplane/support/README.md).
-    if (self->far_ns_max > 0 && sim_plan_version(self) < CLUSTER_VERSION_3) {
-        self->support_ns = 700 * MS;
-    }
+    // A documented limit of leases over distance (dataplane/support/README.md).
     const uint64_t apart_ns = 4 * self->far_ns_max * self->rate_ppm / 1000000;
     if (apart_ns > self->support_ns / 5) { self->rate_ppm /= 4; }
 }

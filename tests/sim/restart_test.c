@@ -142,7 +142,7 @@ TEST(test_a_split_is_replayed_before_a_removal) {
 }
 
 // Regression: a left half opened without members before the catalog showed it, and never
-// campaigned. Before an upgrade, only members load a catalog when they start.
+// campaigned. A node starts without a catalog if its stored copy is damaged.
 TEST(test_a_left_half_waits_for_its_members) {
     fleet = fleet_create(1);
     set(1, CATALOG_KEY_CATALOG_VOTERS_MAX, 1);
@@ -158,9 +158,10 @@ TEST(test_a_left_half_waits_for_its_members) {
     split(1);
     fleet_run(fleet, SECOND);
     mark_reset_all();
-    fleet->late_node = 3;
     fleet->nodes[3].side = 1;
-    restart(3);
+    fleet_stop(fleet, 3);
+    fleet_damage_stored_catalog(fleet, 3);
+    fleet_start(fleet, 3);
     OK(catalog_apply_delta(fleet_catalog(fleet, 3), buf_slice(&old_catalog)));
     buf_deinit(&old_catalog);
     fleet_run(fleet, SECOND);

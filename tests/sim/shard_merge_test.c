@@ -6,21 +6,19 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_range.h"
+#include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/merge_fixture.h"
 #include "txn/fence/fence.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#include <cmocka.h>
-
 // --- Requests ---
 
-static void test_writes_go_on_through_a_merge(void **state) {
-    (void)state;
+TEST_FIXTURE(setup, teardown);
+
+TEST(test_writes_go_on_through_a_merge) {
     plan_merge();
     uint64_t value = 1;
     while (!is_reported(3)) {
@@ -32,8 +30,7 @@ static void test_writes_go_on_through_a_merge(void **state) {
 }
 
 // Regression: a left shard that had never split lost the outcomes of the right one.
-static void test_a_retry_is_recognized_after_a_merge(void **state) {
-    (void)state;
+TEST(test_a_retry_is_recognized_after_a_merge) {
     put_both(1, 2);
     merge();
     fleet->txn_count = 0;
@@ -41,8 +38,7 @@ static void test_a_retry_is_recognized_after_a_merge(void **state) {
     expect_merged(2, 2);
 }
 
-static void test_a_leader_serves_nothing_from_its_cede_on(void **state) {
-    (void)state;
+TEST(test_a_leader_serves_nothing_from_its_cede_on) {
     struct replica *right = fleet_replica(fleet, 2, RIGHT);
     fleet->nodes[2].deaf_to_shard = LEFT;
     propose_cede();
@@ -55,8 +51,7 @@ static void test_a_leader_serves_nothing_from_its_cede_on(void **state) {
                    apply_latest(node_core_apply(fleet->nodes[2].core), (struct shard_id){RIGHT})));
 }
 
-static void test_the_union_writes_above_the_cede(void **state) {
-    (void)state;
+TEST(test_the_union_writes_above_the_cede) {
     static struct replica_proposal proposal = {.done = on_proposed};
     fleet->nodes[1].deaf_to_shard = RIGHT;
     propose_cede();
@@ -72,8 +67,7 @@ static void test_the_union_writes_above_the_cede(void **state) {
         ceded, apply_latest(node_core_apply(fleet->nodes[2].core), (struct shard_id){LEFT})));
 }
 
-static void test_no_shard_cedes_to_a_neighbor_without_a_quorum(void **state) {
-    (void)state;
+TEST(test_no_shard_cedes_to_a_neighbor_without_a_quorum) {
     fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = LEFT;
     fleet_run(fleet, 3 * SECOND);
     plan_merge();
@@ -84,8 +78,7 @@ static void test_no_shard_cedes_to_a_neighbor_without_a_quorum(void **state) {
 }
 
 // Nobody resolves the transaction before recovery does, after half a second.
-static void test_a_drain_that_timed_out_gets_longer(void **state) {
-    (void)state;
+TEST(test_a_drain_that_timed_out_gets_longer) {
     const struct slice anchors[] = {HIGH, LOW};
     const struct txn_id txn = {{0xff}};
     struct buf part;
@@ -115,27 +108,9 @@ static void test_a_drain_that_timed_out_gets_longer(void **state) {
     expect_merged(2, 1);
 }
 
-// Regression (seed 1623343): the ceded keys stayed unavailable until the next catalog change.
-static void test_a_merge_resumes_once_the_upgrade_is_stored(void **state) {
-    (void)state;
-    fleet->late_node = 3;
-    fleet_stop(fleet, 3);
-    fleet_start(fleet, 3);
-    fleet_run(fleet, 3 * SECOND);
-    lead(LEFT, 3);
-    put_both(1, 2);
-    propose_cede();
-    fleet_run(fleet, 3 * SECOND);
-    assert_true(has_ceded(3));
-    node_core_versions_kept(fleet->nodes[3].core,
-                            (struct node_versions){CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX});
-    expect_merged(2, 2);
-}
-
 // --- Crashes ---
 
-static void test_all_nodes_crash_at_any_step(void **state) {
-    (void)state;
+TEST(test_all_nodes_crash_at_any_step) {
     uint32_t merged = 0;
     for (uint32_t step = 0; step < 16; step++) {
         set_flushes(false);
@@ -166,18 +141,15 @@ static void lag_behind_the_catalog(bool splits) {
     assert_int_equal(fleet->sent[PEER_SNAPSHOT], 0);
 }
 
-static void test_a_lagging_node_keeps_the_right_replica(void **state) {
-    (void)state;
+TEST(test_a_lagging_node_keeps_the_right_replica) {
     lag_behind_the_catalog(false);
 }
 
-static void test_a_lagging_node_replays_a_merge_and_a_split(void **state) {
-    (void)state;
+TEST(test_a_lagging_node_replays_a_merge_and_a_split) {
     lag_behind_the_catalog(true);
 }
 
-static void test_an_absorb_proves_the_cede_committed(void **state) {
-    (void)state;
+TEST(test_an_absorb_proves_the_cede_committed) {
     propose_cede();
     AWAIT(replica_has_merge_ahead(fleet_replica(fleet, 3, RIGHT)))
     fleet->nodes[3].deaf_to = 2;
@@ -186,8 +158,7 @@ static void test_an_absorb_proves_the_cede_committed(void **state) {
 }
 
 // Node 3 has other entries at the CEDE's index, from an earlier term.
-static void test_an_absorb_commits_no_other_entry(void **state) {
-    (void)state;
+TEST(test_an_absorb_commits_no_other_entry) {
     lead(RIGHT, 3);
     fleet->nodes[3].side = 1;
     static struct replica_proposal proposals[8];
@@ -206,8 +177,7 @@ static void test_an_absorb_commits_no_other_entry(void **state) {
 
 // --- Snapshots ---
 
-static void test_a_node_that_missed_the_cede_gets_the_union(void **state) {
-    (void)state;
+TEST(test_a_node_that_missed_the_cede_gets_the_union) {
     fleet_stop(fleet, 3);
     put_both(1, 2);
     merge();
@@ -217,8 +187,7 @@ static void test_a_node_that_missed_the_cede_gets_the_union(void **state) {
 }
 
 // Node 3 then leads a left shard that ends where its stale, ceded replica starts.
-static void test_a_shard_is_absorbed_only_once(void **state) {
-    (void)state;
+TEST(test_a_shard_is_absorbed_only_once) {
     trim_eagerly();
     fleet->nodes[3].deaf_to_shard = LEFT;
     propose_cede();
@@ -241,8 +210,7 @@ static void test_a_shard_is_absorbed_only_once(void **state) {
 }
 
 // Node 3 has the ABSORB but not the CEDE, node 2 has the reverse, and node 1 dies.
-static void test_two_survivors_complete_a_merge_together(void **state) {
-    (void)state;
+TEST(test_two_survivors_complete_a_merge_together) {
     fleet->nodes[3].deaf_to_shard = RIGHT;
     fleet->nodes[2].deaf_to_shard = LEFT;
     propose_cede();
@@ -255,8 +223,7 @@ static void test_two_survivors_complete_a_merge_together(void **state) {
 }
 
 // The merge was canceled, and the left shard has moved, but the CEDE commits after all.
-static void test_a_ceded_shard_follows_its_neighbor_first(void **state) {
-    (void)state;
+TEST(test_a_ceded_shard_follows_its_neighbor_first) {
     assert_int_equal(fleet_join(fleet, 1), 4);
     assert_int_equal(fleet_join(fleet, 1), 5);
     struct codec_writer w = fleet_writer(fleet);
@@ -283,8 +250,7 @@ static bool is_fenced(uint64_t shard) {
 }
 
 // The job starts with the two shards of before the merge.
-static void test_a_restore_reopens_the_first_shard_last(void **state) {
-    (void)state;
+TEST(test_a_restore_reopens_the_first_shard_last) {
     struct fence_job *job = fence_create(&(struct fence_config){
         .router = node_core_router(fleet->nodes[1].core),
         .map = catalog_shard_map(fleet_catalog(fleet, 1)),
@@ -309,8 +275,7 @@ static void test_a_restore_reopens_the_first_shard_last(void **state) {
 }
 
 // Regression: the reply to a split was lost, and its retry came after the halves had merged.
-static void test_a_late_split_cannot_reuse_an_id(void **state) {
-    (void)state;
+TEST(test_a_late_split_cannot_reuse_an_id) {
     merge();
     expect_merged(2, 1);
     struct codec_writer w = fleet_writer(fleet);
@@ -320,8 +285,7 @@ static void test_a_late_split_cannot_reuse_an_id(void **state) {
 }
 
 // Regression: the union moved to a node that had its whole log, but not the right shard.
-static void test_the_last_copies_of_a_union_are_not_removed(void **state) {
-    (void)state;
+TEST(test_the_last_copies_of_a_union_are_not_removed) {
     fleet->nodes[3].deaf_to_shard = RIGHT;
     fleet->nodes[3].flushes = false;  // so no snapshot completes
     propose_cede();
@@ -341,8 +305,7 @@ static void test_the_last_copies_of_a_union_are_not_removed(void **state) {
     expect_both(3, 1);
 }
 
-static void test_a_snapshot_receiver_with_the_longest_log_blocks_no_election(void **state) {
-    (void)state;
+TEST(test_a_snapshot_receiver_with_the_longest_log_blocks_no_election) {
     fleet->nodes[3].deaf_to_shard = RIGHT;
     fleet->nodes[3].flushes = false;  // so no snapshot completes
     propose_cede();
@@ -360,8 +323,7 @@ static bool is_not_raft(enum peer_message_type type, struct slice body) {
 }
 
 // Node 3 awaits a snapshot, and gets the longest log after node 1's liveness lease has expired.
-static void test_a_late_append_from_a_dead_leader_blocks_no_election(void **state) {
-    (void)state;
+TEST(test_a_late_append_from_a_dead_leader_blocks_no_election) {
     fleet->nodes[3].deaf_to_shard = RIGHT;
     propose_cede();
     AWAIT(frontiers(3, LEFT).health == RAFT_HOLLOW)
@@ -383,8 +345,7 @@ static void test_a_late_append_from_a_dead_leader_blocks_no_election(void **stat
 }
 
 // Only nodes 1 and 2 have the latest write on the right, and node 1 dies.
-static void test_the_right_replica_outlasts_an_older_snapshot(void **state) {
-    (void)state;
+TEST(test_the_right_replica_outlasts_an_older_snapshot) {
     trim_eagerly();
     fleet->nodes[2].deaf_to_shard = LEFT;
     put_both(1, 2);
@@ -404,8 +365,7 @@ static void test_the_right_replica_outlasts_an_older_snapshot(void **state) {
     expect_both(3, 4);
 }
 
-static void test_the_node_without_a_copy_gets_the_union_first(void **state) {
-    (void)state;
+TEST(test_the_node_without_a_copy_gets_the_union_first) {
     trim_eagerly();
     fleet->nodes[2].deaf_to_shard = LEFT;
     fleet->nodes[3].deaf_to_shard = RIGHT;
@@ -422,8 +382,7 @@ static void test_the_node_without_a_copy_gets_the_union_first(void **state) {
 }
 
 // Of the remaining voters, node 3 lacks the union, and node 4 stops answering.
-static void test_a_silent_voter_does_not_count_as_a_copy(void **state) {
-    (void)state;
+TEST(test_a_silent_voter_does_not_count_as_a_copy) {
     assert_int_equal(fleet_join(fleet, 1), 4);
     fleet->nodes[3].deaf_to_shard = RIGHT;
     fleet->nodes[3].flushes = false;
@@ -442,8 +401,7 @@ static void test_a_silent_voter_does_not_count_as_a_copy(void **state) {
     AWAIT(fleet_replica(fleet, 2, LEFT) == NULL)
 }
 
-static void test_a_data_store_is_rebuilt_during_a_merge_and_a_split(void **state) {
-    (void)state;
+TEST(test_a_data_store_is_rebuilt_during_a_merge_and_a_split) {
     plan_merge();
     AWAIT(has_ceded(3))
     fleet_replace_data(fleet, 3);
@@ -457,15 +415,14 @@ static void test_a_data_store_is_rebuilt_during_a_merge_and_a_split(void **state
 }
 
 static uint32_t stored_outcomes(uint32_t node) {
-    const uint8_t kind = fleet_version < CLUSTER_VERSION_RECEIPTS ? 0x11 : 0x1E;
+    const uint8_t kind = 0x1E;  // receipts
     const uint8_t bounds[] = {kind, (uint8_t)(kind + 1)};
     return (uint32_t)sim_engine_count_range(fleet->nodes[node].data_engine, ENGINE_LOCAL,
                                             slice_make(bounds, 1), slice_make(bounds + 1, 1));
 }
 
 // Regression: each split or merge interrupted the flattening, and left another partial copy.
-static void test_repeated_merges_do_not_pile_up_outcomes(void **state) {
-    (void)state;
+TEST(test_repeated_merges_do_not_pile_up_outcomes) {
     enum { COMMITS = 4000, MERGES = 20 };
     for (uint32_t i = 0; i < COMMITS; i++) {
         assert_int_equal(fleet_put(fleet, 1, LOW, i), STATUS_OK);
@@ -482,8 +439,7 @@ static void test_repeated_merges_do_not_pile_up_outcomes(void **state) {
 }
 
 // Regression: each closed timestamp of the left shard was too old by the time it was durable.
-static void test_shards_merge_on_slow_disks(void **state) {
-    (void)state;
+TEST(test_shards_merge_on_slow_disks) {
     for (uint32_t node = 1; node <= 3; node++) {
         fleet->nodes[node].sync_ms = 2500;
     }
@@ -491,57 +447,6 @@ static void test_shards_merge_on_slow_disks(void **state) {
     merge();
 }
 
-int main(void) {
+void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_shards_merge_on_slow_disks, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_repeated_merges_do_not_pile_up_outcomes, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_data_store_is_rebuilt_during_a_merge_and_a_split,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_retry_is_recognized_after_a_merge, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_writes_go_on_through_a_merge, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_leader_serves_nothing_from_its_cede_on, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_the_union_writes_above_the_cede, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_no_shard_cedes_to_a_neighbor_without_a_quorum, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_drain_that_timed_out_gets_longer, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_all_nodes_crash_at_any_step, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_lagging_node_keeps_the_right_replica, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_lagging_node_replays_a_merge_and_a_split, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_an_absorb_proves_the_cede_committed, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_an_absorb_commits_no_other_entry, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_node_that_missed_the_cede_gets_the_union, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_shard_is_absorbed_only_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_two_survivors_complete_a_merge_together, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_ceded_shard_follows_its_neighbor_first, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_restore_reopens_the_first_shard_last, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_late_split_cannot_reuse_an_id, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_the_last_copies_of_a_union_are_not_removed, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(
-            test_a_snapshot_receiver_with_the_longest_log_blocks_no_election, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_the_right_replica_outlasts_an_older_snapshot, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_silent_voter_does_not_count_as_a_copy, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_the_node_without_a_copy_gets_the_union_first, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_late_append_from_a_dead_leader_blocks_no_election,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_merge_resumes_once_the_upgrade_is_stored, setup,
-                                        teardown),
-    };
-    const struct CMUnitTest legacy[] = {cmocka_unit_test_setup_teardown(
-        test_repeated_merges_do_not_pile_up_outcomes, setup, teardown)};
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    fleet_version = CLUSTER_VERSION_RECEIPTS - 1;
-    return failed + cmocka_run_group_tests(legacy, NULL, NULL);
 }

@@ -22,10 +22,7 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
     struct sim_node *node = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
     if (self->call.active || !node->up) { return; }
     const struct catalog *catalog = node_core_catalog(node->core);
-    if (catalog_cluster_version(catalog) < CLUSTER_VERSION_SHARD_MERGES ||
-        catalog_shard_count(catalog) < 3) {
-        return;
-    }
+    if (catalog_shard_count(catalog) < 3) { return; }
     // The catalog's own shard and the keyspace's first one have no left neighbor.
     const struct shard_descriptor *right = catalog_shard_at(
         catalog, (uint32_t)prng_between(&self->prng, 2, catalog_shard_count(catalog) - 1));

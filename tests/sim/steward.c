@@ -37,7 +37,6 @@ static void write_settings(struct sim_steward *self, struct codec_writer *w) {
 
 static bool wants_load_settings(const struct sim_world *world, const struct catalog *catalog) {
     return world->plan.request_cost_ns != 0 && !world->clients_stop &&
-           catalog_cluster_version(catalog) >= CLUSTER_VERSION_SHARD_LOAD &&
            catalog_setting(catalog, CATALOG_KEY_RANGES_BUSY_PERCENT) != 1;
 }
 
@@ -128,7 +127,7 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
     struct sim_steward *self = &world->steward;
     sim_world_put(world, event, world->now_ns + STEP_NS);
     const struct catalog *catalog = sim_newest_catalog(world);
-    if (catalog == NULL || catalog_cluster_version(catalog) < CLUSTER_VERSION_6) { return; }
+    if (catalog == NULL) { return; }
     note_driver(world, catalog);
     charge_requests(world);
     struct sim_node *gateway = &world->nodes[prng_below(&self->prng, world->plan.node_count)];

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A node of a former release is today's core that speaks that release's version: whatever a release
-// brings is used from its version on, so this is what nodes of today do among those of before. One
-// of the first release knows nothing of PEER_VERSION. Until the cluster is upgraded a node may go
-// back.
+// brings is used from its version on, so this is what nodes of today do among those of before.
+// Until the cluster is upgraded a node may go back.
 #include "tests/sim/upgrade.h"
 
 #include "dataplane/base/checksum.h"
@@ -173,8 +172,6 @@ void sim_upgrade_turn(struct sim_upgrade *self, struct sim_node *node) {
     sim_world_put(self->world, &node->keep, self->world->now_ns + takes);
 }
 
-bool sim_upgrade_may_talk(const struct sim_node *from, const struct sim_node *to,
-                          enum peer_message_type type) {
-    if (from->spoken < to->cut || to->spoken < from->cut) { return false; }
-    return type != PEER_VERSION || to->spoken > CLUSTER_VERSION_1;
+bool sim_upgrade_may_talk(const struct sim_node *from, const struct sim_node *to) {
+    return from->spoken >= to->cut && to->spoken >= from->cut;
 }

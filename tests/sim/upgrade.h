@@ -6,7 +6,6 @@
 // See:        tests/sim/README.md "Faults"; controlplane/node/node_version.c
 #pragma once
 
-#include "dataplane/port/env.h"
 #include "tests/sim/node.h"
 
 struct sim_upgrade {
@@ -30,8 +29,7 @@ void sim_upgrade_boot(struct sim_upgrade *self, struct sim_node *node);
 // What the core wants to be durable; it is, a while later.
 void sim_upgrade_turn(struct sim_upgrade *self, struct sim_node *node);
 // Whether a message gets through between their releases.
-bool sim_upgrade_may_talk(const struct sim_node *from, const struct sim_node *to,
-                          enum peer_message_type type);
+bool sim_upgrade_may_talk(const struct sim_node *from, const struct sim_node *to);
 // Tells whether the cluster was founded at that version or later, or all nodes have recorded it.
 bool sim_upgrade_has_reached(const struct sim_world *world, uint32_t version);
 // Tells whether all nodes run the new release, and any version that the plan raises is in force.

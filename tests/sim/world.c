@@ -416,14 +416,13 @@ static void sleep_an_hour(struct sim_world *self) {
     (void)sim_world_until(self, hour_ns, never);
 }
 
-static bool has_newer_features(struct sim_world *self) {
-    return sim_upgrade_has_reached(self, CLUSTER_VERSION_5);
-}
-
-// These bypass the API, which would refuse them in an older cluster.
-static void start_newer_workloads(struct sim_world *self) {
-    if (self->newer_workloads || !has_newer_features(self)) { return; }
-    self->newer_workloads = true;
+static void load(struct sim_world *self) {
+    if (self->failed) { return; }
+    SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "load", 0, 0, 0);
+    for (uint32_t i = 0; i < self->plan.client_count; i++) {
+        sim_client_start(&self->clients[i]);
+    }
+    sim_txn_start(&self->txns);
     sim_ids_start(&self->ids);
     sim_effects_start(self);
     if (self->plan.streams) {
@@ -432,16 +431,6 @@ static void start_newer_workloads(struct sim_world *self) {
     }
     if (self->plan.counts) { sim_actor_start(&self->counts.actor); }
     sim_merges_start(self);
-}
-
-static void load(struct sim_world *self) {
-    if (self->failed) { return; }
-    SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "load", 0, 0, 0);
-    for (uint32_t i = 0; i < self->plan.client_count; i++) {
-        sim_client_start(&self->clients[i]);
-    }
-    sim_txn_start(&self->txns);
-    start_newer_workloads(self);
     if (self->plan.retention_ms != 0) { sim_actor_start(&self->past.actor); }
     if (self->plan.grants) { sim_actor_start(&self->grants.actor); }
     sim_expiry_start(self);
@@ -463,7 +452,6 @@ static void load(struct sim_world *self) {
     // An upgraded cluster gets as much time with faults as a new one.
     if (self->plan.id != SIM_PLAN_UPGRADE ||
         sim_world_until(self, self->plan.fault_ns, sim_upgrade_is_complete)) {
-        start_newer_workloads(self);
         (void)sim_world_until(self, self->plan.fault_ns, never);
     }
     if (!self->failed && sim_lasting_break_link(self)) {
@@ -558,7 +546,6 @@ static void settle(struct sim_world *self) {
         !sim_await(self, sim_upgrade_is_complete, "upgraded")) {
         return;
     }
-    start_newer_workloads(self);
     sim_scenarios_settle(self);
     if (!await_rest(self)) { return; }
     if (self->plan.region_count > 0) {

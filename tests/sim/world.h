@@ -93,7 +93,6 @@ struct sim_world {
     uint32_t keyspace;
     bool clients_stop;
     bool actors_go_on;       // in spite of clients_stop
-    bool newer_workloads;    // those that the first release lacks have started
     uint32_t link_ends;      // of the link that stays broken; bit = position
     uint32_t early_leavers;  // left before the link's failure could be detected
     uint32_t broken;         // nodes that stay broken while the others must do

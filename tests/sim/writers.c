@@ -15,7 +15,6 @@
 struct sim_attempt {
     struct buf payload;
     struct txn_id txn;
-    bool is_stamped;
     struct hlc_ts acknowledged;  // zero = it was not
     struct hlc_ts applied;       // of the versions that name it
 };
@@ -38,17 +37,12 @@ void sim_writers_begin(struct sim_call *call) {
     const struct slice untraced = command_trace_skip(commit);
     ARRAY_RESERVE(self->attempts, self->count, self->capacity, 256);
     call->attempt = self->count++;
+    uint8_t note[sizeof(uint32_t)];
+    codec_store_u32(note, call->attempt);
     struct command_stamp stamp = {0};
-    if (node_core_cluster_version(call->node->core) >= CLUSTER_VERSION_PROVENANCE) {
-        uint8_t note[sizeof(uint32_t)];
-        codec_store_u32(note, call->attempt);
-        command_stamp_init(&stamp, user_of(call->attempt), slice_make(note, sizeof(note)));
-    } else {
-        self->unstamped_end = self->count;
-    }
+    command_stamp_init(&stamp, user_of(call->attempt), slice_make(note, sizeof(note)));
     struct sim_attempt *attempt = &self->attempts[call->attempt];
-    *attempt = (struct sim_attempt){.txn = command_commit_mutations(commit).txn,
-                                    .is_stamped = stamp.size > 0};
+    *attempt = (struct sim_attempt){.txn = command_commit_mutations(commit).txn};
     buf_init(&attempt->payload, commit.size + stamp.size);
     struct codec_writer w = codec_rewrite(&attempt->payload);
     codec_put_raw(&w, slice_make(commit.data, commit.size - untraced.size));
@@ -108,9 +102,6 @@ static const char *version_violation(struct sim_writers *self, struct slice key,
         }
         attempt->applied = version->ts;
     }
-    for (uint32_t i = 0; has_unknown && i < self->unstamped_end; i++) {
-        has_unknown = self->attempts[i].is_stamped || !explains(&self->attempts[i], key, version);
-    }
     return has_unknown || r.status != STATUS_OK ? "lacks a writer" : NULL;
 }
 
@@ -153,16 +144,14 @@ static bool is_named(struct sim_world *world, const struct sim_attempt *attempt,
 // Takes all attempts with one id.
 static void audit_attempts(struct sim_world *world, const struct sim_attempt *first,
                            const struct sim_attempt *end) {
-    bool are_stamped = true;
     for (const struct sim_attempt *it = first; it < end; it++) {
-        are_stamped &= it->is_stamped;
         if (it > first && it->applied.v != 0 && hlc_equal(it->applied, it[-1].applied) &&
             command_commit_name(buf_slice(&it->payload)) ==
                 command_commit_name(buf_slice(&it[-1].payload))) {
             sim_fail(world, "writers: the commit at %" PRIu64 " has two stamps", it->applied.v);
         }
     }
-    for (const struct sim_attempt *it = first; are_stamped && it < end; it++) {
+    for (const struct sim_attempt *it = first; it < end; it++) {
         struct command_commit_reader reader = command_commit_mutations(buf_slice(&it->payload));
         for (struct command_mutation write;
              it->acknowledged.v != 0 && command_commit_each(&reader, &write);) {

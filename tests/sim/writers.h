@@ -12,11 +12,10 @@ struct sim_writers {
     struct sim_attempt *attempts;
     uint32_t count;
     uint32_t capacity;
-    uint32_t unstamped_end;  // all attempts from this index on have a stamp
 };
 
 void sim_writers_deinit(struct sim_writers *self);
-// Records a commit that is about to start, and stamps it if its gateway's version allows that.
+// Records a commit that is about to start, and stamps it.
 void sim_writers_begin(struct sim_call *call);
 void sim_writers_end(const struct sim_call *call, const struct router_result *result);
 // Needs stores with all versions.
