@@ -604,6 +604,17 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "migrate_test",
+    srcs = ["migrate_test.c"],
+    deps = [
+        ":fleet",
+        "//controlplane/node:node_core",
+        "//dataplane/base",
+        "//dataplane/obs",
+    ],
+)
+
+lightcone_cc_test(
     name = "rebuild_test",
     size = "medium",
     srcs = ["rebuild_test.c"],

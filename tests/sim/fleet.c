@@ -119,6 +119,10 @@ void fleet_start(struct fleet *self, uint32_t node) {
     }
     config.founded_version = config.cluster_version =
         node == self->late_node ? CLUSTER_VERSION_MIN : fleet_version;
+    if (at->versions.known != 0) {
+        config.cluster_version = at->versions.known;
+        config.needed_version = at->versions.needed;
+    }
     config.env = &at->env;
     config.clock_floor = at->mark;
     config.rebuild = at->rebuild;
@@ -165,6 +169,7 @@ static uint32_t add(struct fleet *self, uint32_t through) {
         self, {self->count}, .flushes = true, .random = (uint64_t)self->count << 40};
     node->env = (struct env){node, env_clock, env_wall, env_bits, env_post, NULL, NULL, NULL};
     node->rebuild = self->nodes[through].rebuild;
+    node->versions = self->nodes[through].versions;
     node->log_engine = sim_engine_create(&(struct sim_engine_options){0, false});
     node->data_engine = sim_engine_create(&(struct sim_engine_options){0, true});
     fleet_start(self, self->count);
@@ -261,6 +266,13 @@ static void turn(struct fleet *self, struct fleet_node *node) {
         write_tables(node->buffer, WRITE_BUFFER_FILLING);
         sim_engine_make_durable(node->data_engine, sim_engine_sequence(node->data_engine));
         if (begun) { node_core_flush_done(node->core, true); }
+    }
+    struct node_versions wanted;
+    if (node->versions.known != 0 && !node->holds_versions &&
+        node_core_versions_wanted(node->core, &wanted)) {
+        node->versions = wanted;
+        node_core_versions_kept(node->core, wanted);
+        node->touched = true;
     }
     const bool due = node_core_deadline_ns(node->core) <= self->now_ns;
     if (due) { node_core_on_time(node->core); }

@@ -29,6 +29,9 @@ struct fleet_node {
     int64_t wall_offset_us;          // from true time
     struct hlc_ts mark;              // its durable clock mark
     struct catalog_rebuild rebuild;  // its durable order
+    // Its durable versions. While they are zero, it starts at fleet_version and stores no other.
+    struct node_versions versions;
+    bool holds_versions;  // it stores no newer ones until this is cleared
     struct engine *log_engine;
     struct engine *data_engine;
     struct engine *buffer;  // in front of data_engine; may be NULL
