@@ -5,8 +5,10 @@ cluster_suite(
     data = ["runner_case.py"],
     slow = {
         "job_commands_test": [
+            "CommandsTest.test_a_backup_without_the_checkpoints_is_incomplete",
             "CommandsTest.test_a_feed_keeps_its_position_through_the_upgrade",
             "CommandsTest.test_a_feed_that_cannot_start_is_not_created",
+            "CommandsTest.test_a_feed_that_may_not_read_its_topic_names_the_remedy",
             "CommandsTest.test_a_job_does_not_take_the_feed_of_a_running_command",
             "CommandsTest.test_a_job_moves_on_a_swap_but_not_after_a_deletion",
             "CommandsTest.test_a_ledger_without_its_pin_never_forks",

@@ -353,6 +353,50 @@ class CommandsTest(JobCase):
             self.cli(f"backup restore {self.folder}/saved --all {option}")
         self.assertIn("would fork", self.cli(f"ledger follow shop --once --signing-key {self.folder}/shop.key --to {self.folder}/second", 1))
 
+    # Regression: the backup only warned, and the restore reported success.
+    def test_a_backup_without_the_checkpoints_is_incomplete(self):
+        def fence(action, **more):
+            request = pb.KeyspaceFenceRequest(keyspace_id=ids["lightcone-jobs"], restore=restore_id(ids["staging"]), action=action, **more)
+            return source.admin.KeyspaceFence(request, timeout=30)
+
+        def restore(folder, code):
+            self.node = self.enterContext(Cluster(1)).found().nodes[0]
+            said = self.cli(f"backup restore {self.folder}/{folder} --all", code)
+            self.assertEqual(self.cli("kv get shop k"), "v")
+            return said
+
+        source, saved = self.node, self.folder / "saved"
+        self.cli("kv put shop k v")
+        self.cli("keyspace create lightcone-jobs")
+        self.cli("kv put lightcone-jobs ledger/00 checkpoint")
+        self.cli("keyspace create staging")
+        ids = {it["name"]: it["id"] for it in self.json("keyspace list")["keyspaces"]}
+        self.cli(f"backup create --all --to {saved}")
+        run = fence(pb.FENCE_ACTION_FENCE).run
+        self.assertIn("checkpoints of ledger jobs", self.cli(f"backup create --all --to {saved}", 4))
+        self.cli(f"backup prune {saved} --keep 1")
+        self.assertEqual([it["missing"] for it in self.json(f"backup list {saved}")["cluster_backups"]], [[], ["lightcone-jobs"]])
+        shutil.copytree(saved, self.folder / "incomplete")
+
+        words = f"--format json backup follow --all --interval 1s --to {self.folder}/log".split()
+        for code in 4, 0:
+            with subprocess.Popen([LIGHTCONE, "--address", source.rpc, *words], stdout=subprocess.PIPE, text=True) as follower:
+                try:
+                    self.assertTrue(any('"shop"' in line for line in follower.stdout))
+                    if code == 0:
+                        fence(pb.FENCE_ACTION_ABORT, run=run)
+                finally:
+                    follower.terminate()
+                follower.communicate(timeout=90)
+            self.assertEqual(follower.returncode, code)
+            shutil.copytree(self.folder / "log", self.folder / f"log{code}")
+
+        self.assertIn("could fork", restore("incomplete", 4))
+        self.assertEqual(self.cli("kv get lightcone-jobs ledger/00"), "checkpoint")
+        self.assertIn("could fork", restore("log4 --until latest", 4))
+        restore("log0 --until latest", 0)
+        self.assertEqual(self.cli("kv get lightcone-jobs ledger/00"), "checkpoint")
+
     def create_each_kind(self):
         self.create_feed()
         self.cli(f"job create outbox mail --keyspace shop --topic mail --to {self.receiver.url}/mail --secret-file hook.secret")
@@ -501,6 +545,21 @@ class CommandsTest(JobCase):
         self.runner()
         wait(lambda: "--skip" in (self.jobs()["feed"].get("problem") or ""), 60, "the refusal")
         self.assertNotIn("erika", self.jobs()["feed"]["problem"])
+
+    def test_a_feed_that_may_not_read_its_topic_names_the_remedy(self):
+        kafka, settings = Kafka(), self.folder / "settings"
+        self.addCleanup(kafka.close)
+        kafka.withdraw_list_offsets()
+        settings.write_text("max.in.flight=1\n")
+        self.start_at_version_13()
+        self.cli(f"job create feed feed --keyspace shop --to kafka://{kafka.target} --kafka-config settings")
+        self.node.kill()
+        self.node.start()
+        self.cluster.wait_until_whole(120)
+        self.runner()
+        self.assertIn("write_only=true", self.reaches("feed", "failing")["problem"])
+        settings.write_text("max.in.flight=1\nwrite_only=true\n")
+        self.catch_up("feed")
 
     def test_the_lag_shows_without_any_runner(self):
         self.cli(f"job create outbox mail --keyspace shop --topic mail --to {self.folder}/mail")

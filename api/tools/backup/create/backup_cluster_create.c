@@ -176,6 +176,10 @@ static enum status read_catalog(struct saving *self) {
     if (st == STATUS_OK) { st = backup_jobs_read(session, self->cluster, &self->err); }
     if (st == STATUS_OK) { st = backup_revocations_read(session, self->cluster, &self->err); }
     if (st != STATUS_OK) { return st; }
+    struct err cause = {0};
+    if (backup_ledgers_read(session, self->cluster, &cause) != STATUS_OK) {
+        cli_warn(self->cli, "warning: %s", cause.message);
+    }
     if (backup_has_version(session, CLUSTER_VERSION_TOKEN_RESTORE)) {
         return backup_tokens_read(session, json_object_get(self->cluster, "tokens"), &self->err);
     }
@@ -377,8 +381,9 @@ enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create 
     if (st == STATUS_SNAPSHOT_TOO_OLD) { give_up(&self); }
     const char *hint = self.cluster != NULL ? backup_create_hint(st) : NULL;
     if (self.unavailable) { hint = BACKUP_CREATE_LOST_SHARD; }
-    const enum cli_exit saved =
-        json_object_get(self.cluster, "missing") != NULL ? CLI_PARTIAL : CLI_OK;
+    json_t *missing = backup_missing_names(self.cluster);
+    const enum cli_exit saved = json_array_size(missing) > 0 ? CLI_PARTIAL : CLI_OK;
+    json_decref(missing);
     json_decref(self.cluster);
     json_decref(self.backups);
     return st == STATUS_OK ? saved : cli_fail_err(cli, &self.err, hint);

@@ -28,9 +28,10 @@ struct backup_recorder {
     atomic_bool is_foreign;      // read-only: another cluster has responded
     atomic_bool was_reset;       // the nodes refuse the client, which the caller must replace
     _Atomic uint64_t
-        reached;           // read-only: earlier changes of names are durable, or marked in doubt
-    pthread_mutex_t lock;  // guards the rest, which is private
-    json_t *names;         // the last snapshot of each kind
+        reached;             // read-only: earlier changes of names are durable, or marked in doubt
+    struct err ledgers_err;  // read-only: why backup_recorder_save_access lacked the checkpoints
+    pthread_mutex_t lock;    // guards the rest, which is private
+    json_t *names;           // the last snapshot of each kind
     json_t *access;
     uint64_t check_ns;        // when that check is due
     uint64_t version;         // of the catalog, when `names` was last compared with it

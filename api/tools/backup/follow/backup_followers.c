@@ -310,7 +310,13 @@ static enum status poll_catalog(struct followers *self, struct err *err) {
     if (st != STATUS_OK) { return st; }
     note_vacancy(self, vacant);
     self->started = true;
-    return self->name == NULL ? backup_recorder_save_access(&self->shared.recorder, err) : st;
+    if (self->name != NULL) { return STATUS_OK; }
+    // Missing checkpoints are retried and reported, but do not stop the backup of the keyspaces.
+    const struct err *ledgers_err = &self->shared.recorder.ledgers_err;
+    st = backup_recorder_save_access(&self->shared.recorder, err);
+    return st != STATUS_OK || ledgers_err->status == STATUS_OK
+               ? st
+               : err_set(err, STATUS_UNAVAILABLE, "%s", ledgers_err->message);
 }
 
 static enum status blame_destination(const struct cli *cli, struct err *err) {

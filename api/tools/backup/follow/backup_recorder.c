@@ -364,6 +364,9 @@ enum status backup_recorder_save_access(struct backup_recorder *self, struct err
     if (!due) { return STATUS_OK; }
     json_t *now = json_pack("{s:{},s:[],s:[]}", "settings", "grants", "tokens");
     enum status st = read_access(self, now, err);
+    const bool has_ledgers =
+        st == STATUS_OK && backup_ledgers_read(self->session, now, &self->ledgers_err) == STATUS_OK;
+    if (has_ledgers) { self->ledgers_err.status = STATUS_OK; }
     json_t *marks = json_object();
     backup_stale_mark(self->session, marks, version, stale_ns);
     version = backup_json_number(marks, "version");
@@ -372,12 +375,15 @@ enum status backup_recorder_save_access(struct backup_recorder *self, struct err
                              "keyspaces are not being saved; see `lightcone cluster status`");
     }
     (void)pthread_mutex_lock(&self->lock);
+    if (!has_ledgers) {
+        (void)json_object_set(now, "ledgers", json_object_get(self->access, "ledgers"));
+    }
     if (st == STATUS_OK && version >= backup_json_number(self->access, "version") &&
         has_changed(self->access, now)) {
         (void)json_object_update(now, marks);
         st = save(self, BACKUP_HISTORY_ACCESS, now, &self->access, err);
     }
-    if (st == STATUS_OK) { self->access_version = version; }
+    if (st == STATUS_OK && has_ledgers) { self->access_version = version; }
     json_decref(marks);
     json_decref(now);
     (void)pthread_mutex_unlock(&self->lock);

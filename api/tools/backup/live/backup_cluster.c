@@ -168,12 +168,24 @@ static enum status remove_file(struct cli *cli, struct backup_store *store, cons
     return st;
 }
 
+// The newest backup with the ledger checkpoints is kept, like that of an unavailable keyspace.
+// `lacking` records, by cluster id, whether all newer backups lack them.
+static bool has_last_ledgers(const json_t *cluster, json_t *lacking) {
+    const char *series = backup_json_text(cluster, "cluster_id");
+    const json_t *newer = json_object_get(lacking, series);
+    if (!backup_cluster_is_finished(cluster) || json_is_false(newer)) { return false; }
+    const bool is_last = json_is_true(newer) && !backup_ledgers_are_missing(cluster);
+    cli_json_bool(lacking, series, backup_ledgers_are_missing(cluster));
+    return is_last;
+}
+
 enum status backup_cluster_prune(struct cli *cli, const struct backup_inventory *inventory,
                                  uint64_t age_us, json_t *victims, struct err *err) {
     const bool removes =
         !args_has(&cli->args, "keyspace") && inventory->unreadable_until != UINT64_MAX;
     json_t *list = json_array();
     json_t *counts = json_object();  // of the complete ones that stay, by cluster id
+    json_t *lacking = json_object();
     uint64_t unreadable_until = 0;
     enum status st = backup_cluster_list_some(inventory, list, &unreadable_until, err);
     if (st != STATUS_OK && unreadable_until != UINT64_MAX) {
@@ -185,7 +197,7 @@ enum status backup_cluster_prune(struct cli *cli, const struct backup_inventory 
         const char *series = backup_json_text(it, "cluster_id");
         const uint64_t kept = backup_json_number(counts, series);
         const bool enough = kept >= args_number(&cli->args, "keep");
-        if (removes && enough && is_older(it, age_us)) {
+        if (!has_last_ledgers(it, lacking) && removes && enough && is_older(it, age_us)) {
             st = remove_file(cli, inventory->store, backup_json_text(it, "id"), err);
             continue;
         }
@@ -197,5 +209,6 @@ enum status backup_cluster_prune(struct cli *cli, const struct backup_inventory 
     }
     json_decref(list);
     json_decref(counts);
+    json_decref(lacking);
     return st;
 }

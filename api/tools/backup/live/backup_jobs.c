@@ -11,8 +11,9 @@ enum { LEDGERS_TIMEOUT_MS = 5000 };
 // Sets a member of `out` for each row.
 static enum status read_ledgers(const struct session *session, json_t *out, struct err *err) {
     ARENA_SCOPE;
-    const struct lookup lookup = {SHARD_JOBS_KEYSPACE, .freshness = CALL_PREFERS_FRESH};
-    const Lightcone__V1__KeyspaceListResponse *list = lookup_list(session, lookup, err);
+    const struct lookup lookup = {.name = SHARD_JOBS_KEYSPACE};
+    const Lightcone__V1__KeyspaceListResponse *list =
+        CALL(session, KeyspaceList, NULL, err, BACKUP_CATALOG);
     if (list == NULL) { return err->status; }
     char end[] = PROTO_JOB_LEDGER;
     end[sizeof(end) - 2]++;
@@ -31,17 +32,21 @@ static enum status read_ledgers(const struct session *session, json_t *out, stru
     return st;
 }
 
-// The loss of their keyspace must not stop the backup of the others.
-static void save_ledgers(const struct session *session, json_t *object) {
+enum status backup_ledgers_read(const struct session *session, json_t *object, struct err *err) {
     json_t *ledgers = json_object();
-    struct err err = {0};
-    if (read_ledgers(session, ledgers, &err) != STATUS_OK) {
-        cli_warn_always(session->cli, "warning: the checkpoints of ledger jobs are not saved: %s",
-                        err.message);
+    const enum status st = read_ledgers(session, ledgers, err);
+    cli_json_bool(object, BACKUP_LEDGERS_MISSING, st != STATUS_OK);
+    if (st != STATUS_OK) {
+        err_wrap(err, "the checkpoints of ledger jobs are not saved");
     } else if (json_object_size(ledgers) > 0) {
         (void)json_object_set(object, "ledgers", ledgers);
     }
     json_decref(ledgers);
+    return st;
+}
+
+bool backup_ledgers_are_missing(const json_t *object) {
+    return json_is_true(json_object_get(object, BACKUP_LEDGERS_MISSING));
 }
 
 enum status backup_ledgers_add(const struct session *session, json_t *ledgers, struct err *err) {
@@ -83,7 +88,6 @@ enum status backup_jobs_read(const struct session *session, json_t *object, stru
         (void)json_array_append_new(
             saved, json_pack("{s:s,s:o}", "name", list->jobs[i]->name, "spec", packed));
     }
-    save_ledgers(session, object);
     return STATUS_OK;
 }
 

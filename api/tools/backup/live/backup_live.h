@@ -177,13 +177,18 @@ NODISCARD enum status backup_tokens_read(const struct session *session, json_t *
 // Appends the id and user of each token to `skipped` whose id the cluster has used otherwise.
 NODISCARD enum status backup_tokens_add(const struct session *session, const json_t *tokens,
                                         json_t *skipped, struct err *err);
-// Sets the member "jobs" of `object`, unless the cluster version has none. Also sets "ledgers", the
-// last checkpoint of each key that a job has signed with, or warns that they are unavailable.
+// Sets the member "jobs" of `object`.
 NODISCARD enum status backup_jobs_read(const struct session *session, json_t *object,
                                        struct err *err);
 // Creates the jobs whose names are free, paused, and appends those names to `added`.
 NODISCARD enum status backup_jobs_add(const struct session *session, const json_t *jobs,
                                       json_t *added, struct err *err);
+#define BACKUP_LEDGERS_MISSING "ledgers_missing"
+// Sets the member "ledgers" of `object` to the last checkpoint of each key that a job has signed
+// with. A failure is recorded in `object`, which can still be saved as an incomplete backup.
+NODISCARD enum status backup_ledgers_read(const struct session *session, json_t *object,
+                                          struct err *err);
+bool backup_ledgers_are_missing(const json_t *object);
 // Adds the checkpoints of the keys that have none in this cluster.
 NODISCARD enum status backup_ledgers_add(const struct session *session, json_t *ledgers,
                                          struct err *err);
@@ -429,7 +434,7 @@ NODISCARD enum status backup_missing_probe(const struct session *session, uint64
 void backup_missing_add(json_t *cluster, size_t place, const struct err *why);
 // Adds those of another cluster backup's keyspaces that this one does not list at all.
 void backup_missing_add_unknown(json_t *cluster, const json_t *others);
-// Returns a new array of their names.
+// Returns a new array of their names, with SHARD_JOBS_KEYSPACE if the ledger checkpoints are missing.
 json_t *backup_missing_names(const json_t *cluster);
 // Appends ", without NAME, NAME" if any is missing, and returns the text.
 const char *backup_missing_text(const json_t *cluster, struct buf *out);

@@ -69,15 +69,19 @@ json_t *backup_missing_names(const json_t *cluster) {
     for (size_t i = 0; i < json_array_size(missing); i++) {
         (void)json_array_append(names, json_object_get(json_array_get(missing, i), "name"));
     }
+    if (backup_ledgers_are_missing(cluster)) {
+        (void)json_array_append_new(names, json_string(SHARD_JOBS_KEYSPACE));
+    }
     return names;
 }
 
 const char *backup_missing_text(const json_t *cluster, struct buf *out) {
-    const json_t *missing = json_object_get(cluster, "missing");
-    for (size_t i = 0; i < json_array_size(missing); i++) {
+    json_t *names = backup_missing_names(cluster);
+    for (size_t i = 0; i < json_array_size(names); i++) {
         text_addf(out, ", %s%s", i == 0 ? "without " : "",
-                  backup_json_text(json_array_get(missing, i), "name"));
+                  json_string_value(json_array_get(names, i)));
     }
+    json_decref(names);
     return text_string(out);
 }
 

@@ -246,7 +246,8 @@ static enum cli_exit restore_member(struct restoring *self, size_t index,
 
 // Makes `other` the source of each part that it has, unless it is older.
 static void offer_access(json_t *sources, json_t *other) {
-    static const char *const parts[] = {"revocations", "grants", "tokens", "settings", "ledgers"};
+    static const char *const parts[] = {"revocations", "grants",  "tokens",
+                                        "settings",    "ledgers", BACKUP_LEDGERS_MISSING};
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
         const json_t *best = json_object_get(sources, parts[i]);
         if (json_object_get(other, parts[i]) != NULL &&
@@ -377,12 +378,23 @@ static enum status restore_tokens(struct restoring *self) {
     return st;
 }
 
+// Older checkpoints still rule out the forks that begin before them.
+static enum status restore_ledgers(struct restoring *self) {
+    if (backup_ledgers_are_missing(json_object_get(self->access, BACKUP_LEDGERS_MISSING))) {
+        cli_warn_always(self->cli,
+                        "warning: the newest backup lacks the checkpoints of ledger jobs, so their "
+                        "keys could fork a ledger; resume each with --since and its last "
+                        "published checkpoint");
+        (void)json_array_append_new(self->missing, json_string(SHARD_JOBS_KEYSPACE));
+    }
+    return backup_ledgers_add(&self->session, newest(self, "ledgers"), &self->err);
+}
+
 // The original cluster may still run them, with the same destinations.
 static enum status restore_jobs(struct restoring *self) {
     json_t *added = cli_json_array(self->report, "jobs");
-    enum status st = backup_ledgers_add(&self->session, newest(self, "ledgers"), &self->err);
-    if (st != STATUS_OK) { return st; }
-    st = backup_jobs_add(&self->session, json_object_get(self->cluster, "jobs"), added, &self->err);
+    const enum status st =
+        backup_jobs_add(&self->session, json_object_get(self->cluster, "jobs"), added, &self->err);
     for (size_t i = 0; i < json_array_size(added); i++) {
         const char *name = json_string_value(json_array_get(added, i));
         cli_warn(self->cli, "job %s was restored, and is paused until `lightcone job resume %s`",
@@ -445,6 +457,7 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
     if (st == STATUS_OK) { report_damage(self); }
     if (st == STATUS_OK) { st = restore_tokens(self); }
     if (st == STATUS_OK) { st = restore_settings(self); }
+    if (st == STATUS_OK) { st = restore_ledgers(self); }
     if (st == STATUS_OK) { st = restore_jobs(self); }
     if (st != STATUS_OK) { return cli_fail_err(cli, &self->err, "run it again with --resume"); }
     if (cli->format == CLI_TABLE) {
