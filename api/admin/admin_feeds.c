@@ -7,6 +7,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/shard/shard_keyspace.h"
+#include "dataplane/shard/shard_pin.h"
 
 #include <string.h>
 
@@ -37,7 +38,7 @@ static void refuse(struct check *self, struct slice name) {
 // Below cluster version 14, a space and the feed's state follow its name.
 static void check_owner(struct check *self, struct slice owner) {
     const struct slice prefix = SLICE_LITERAL(SHARD_FEED_PIN_OWNER);
-    if (!slice_has_prefix(owner, prefix)) { return; }
+    if (!shard_is_feed_owner(owner)) { return; }
     const uint8_t *name = owner.data + prefix.size;
     const uint8_t *space = memchr(name, ' ', owner.size - prefix.size);
     refuse(self,

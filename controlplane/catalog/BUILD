@@ -4,7 +4,10 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 lightcone_cc_library(
     name = "epoch_list",
     hdrs = ["catalog_epoch_list.h"],
-    visibility = ["//api/rpc:__pkg__"],
+    visibility = [
+        "//api/rpc:__pkg__",
+        "//api/tools/send/feed:__pkg__",
+    ],
 )
 
 lightcone_cc_library(

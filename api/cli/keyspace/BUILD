@@ -11,7 +11,6 @@ lightcone_cc_library(
         "//api/toolkit/formats",
         "//api/toolkit/session",
         "//api/tools/job",
-        "//api/tools/send/feed",
         "//dataplane/base",
         "//dataplane/shard:shard_text",
         "//dataplane/shard",

@@ -4,8 +4,8 @@
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/retain.h"
 #include "api/tools/job/job.h"
-#include "api/tools/send/feed/feed.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/shard/shard_pin.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -77,8 +77,7 @@ static enum cli_exit release(struct cli *cli, const struct session *session,
     for (size_t i = 0; i < pins->count; i++) {
         if (pins->items[i].pin.id != id) { continue; }
         const struct slice owner = slice_from_string(pins->items[i].pin.owner);
-        if (slice_has_prefix(owner, SLICE_LITERAL(FEED_PIN_OWNER)) &&
-            !args_flag(&cli->args, "force") &&
+        if (shard_is_feed_owner(owner) && !args_flag(&cli->args, "force") &&
             job_backlog_check(session, &(struct job_backlog){.pin = id}, &err) != STATUS_OK) {
             return cli_fail_err(cli, &err,
                                 "let the feed catch up, or abandon its changes with --force");

@@ -15,7 +15,7 @@ cluster_suite(
             "FeedTest.test_a_reader_that_locks_the_file_misses_nothing",
             "FeedTest.test_a_reset_of_all_nodes_ends_the_feed_for_good",
             "FeedTest.test_a_sender_keeps_its_lease_during_a_slow_request",
-            "FeedTest.test_a_sender_that_may_not_read_its_topic_still_delivers",
+            "FeedTest.test_a_sender_that_cannot_read_its_topic_needs_consent_once_a_reset_is_possible",
             "FeedTest.test_a_stopped_feed_outlasts_the_retention_until_its_pin_is_released",
             "FeedTest.test_a_successors_events_are_no_sign_of_a_reset",
             "FeedTest.test_a_webhook_gets_every_change_through_kills_splits_and_merges",

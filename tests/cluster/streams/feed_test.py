@@ -542,17 +542,30 @@ class FeedTest(TopicCase):
         path.unlink()
         self.ends(send("file"), 1, "position is lost: all nodes were reset")
 
-    def test_a_sender_that_may_not_read_its_topic_still_delivers(self):
+    # Regression: it only warned, and so continued after a reset.
+    def test_a_sender_that_cannot_read_its_topic_needs_consent_once_a_reset_is_possible(self):
         kafka = self.use_kafka("")
+
+        def delivers(sender):
+            last = self.write(b"later")
+            wait(lambda: any(int(it["at"]) >= last for it in self.pins()), 60, "the delivery")
+            self.stop(sender)
         sender = self.begin()
         self.read_kafka(kafka, self.start)
         self.stop(sender)
-        for obstruct, cause in (lambda: kafka.fail_fetches(TOPIC_AUTHORIZATION_FAILED, 100), "authoriz"), (kafka.withdraw_list_offsets, "supported"):
-            obstruct()
-            last, sender = self.write(b"later"), self.send()
-            self.assertIn("would go unnoticed", self.says(sender, cause))
-            wait(lambda: int(self.pins()[0]["at"]) >= last, 60, "the delivery")
-            self.stop(sender)
+        kafka.fail_fetches(TOPIC_AUTHORIZATION_FAILED, 100)
+        sender = self.send()
+        self.assertIn("write_only=true", self.says(sender, "authoriz"))
+        delivers(sender)
+        self.restart_nodes(lambda data, copy: None)
+        self.ends(self.send(), 1, "authoriz")
+        kafka.withdraw_list_offsets()
+        self.ends(self.send(), 1, "write_only=true")
+        for value, cause in ("false", "supported"), ("yes", "true or false"):
+            (self.folder / "settings").write_text(f"write_only={value}\n")
+            self.ends(self.send(), 1, cause)
+        (self.folder / "settings").write_text("max.in.flight=1\nwrite_only=true\n")
+        delivers(self.send())
 
     def test_a_successors_events_are_no_sign_of_a_reset(self):
         kafka = self.use_kafka("")

@@ -13,6 +13,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/shard/shard.h"
+#include "dataplane/shard/shard_pin.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -69,8 +70,7 @@ static enum status check_feeds(struct restoring *self) {
                 ? CALL(&self->session, ShardRetain, &request, &(struct err){0})
                 : NULL;
         for (size_t k = 0; first != NULL && k < first->n_pins; k++) {
-            const struct slice owner = slice_from_string(first->pins[k]->owner);
-            if (!slice_has_prefix(owner, SLICE_LITERAL(SHARD_FEED_PIN_OWNER))) { continue; }
+            if (!shard_is_feed_owner(slice_from_string(first->pins[k]->owner))) { continue; }
             return err_set(&self->err, STATUS_FAILED_PRECONDITION,
                            "this would end a feed of %s, and abandon its undelivered changes: "
                            "first run `job delete` or `pin release`, or use --force",

@@ -264,7 +264,6 @@ static enum status follow(struct feed *self, struct err *err) {
 
 // --- The command
 
-// Senders of release 0.5 needed no right to read their destination.
 static bool check_receiver(struct feed *self) {
     struct err err = {0};
     enum status st = STATUS_OK;
@@ -272,12 +271,8 @@ static bool check_receiver(struct feed *self) {
         retry_fail(&self->receiver, &err);
         if (!idle(self, (uint32_t)retry_delay_ms(&self->receiver))) { return false; }
     }
-    if (st == STATUS_IO) {
-        cli_warn_always(self->cli, "a reset of all nodes would go unnoticed: %s", err.message);
-    } else if (st != STATUS_OK) {
-        self->err = err;
-    }
-    return self->err.status == STATUS_OK;
+    if (st != STATUS_OK) { self->err = err; }
+    return st == STATUS_OK;
 }
 
 static void send_all(struct feed *self) {

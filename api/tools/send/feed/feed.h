@@ -7,9 +7,6 @@
 #pragma once
 
 #include "api/toolkit/session/session.h"
-#include "dataplane/shard/shard.h"
-
-#define FEED_PIN_OWNER SHARD_FEED_PIN_OWNER
 
 // Returns the id of the pin that holds the feed's position.
 uint64_t feed_pin_id(const char *name);

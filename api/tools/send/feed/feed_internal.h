@@ -37,7 +37,7 @@ struct feed_record {
     const char *name;
     uint32_t lease_ms;  // of the next claim or save
     uint64_t origin;    // read-only: a hash of the cluster, the keyspace and the name
-    uint64_t started;   // read-only: tells it from earlier feeds of its name; 0 = it has only pins
+    uint64_t started;   // read-only: differs from that of earlier feeds of its name; 0 = only pins
     uint64_t saved;     // private: the position in the cluster
 };
 void feed__record_init(struct feed_record *self, const struct session *session, const char *name,
@@ -53,8 +53,8 @@ NODISCARD enum status feed__advance(struct feed_record *self, const struct feed_
                                     struct err *err);
 // Renews only the lease. Another thread may be saving.
 void feed__renew(struct feed_record *self);
-NODISCARD enum status feed__store_reset(const struct session *session, const char *name,
-                                        struct err *err);
+// Makes the feed refuse to continue, if it has a position. Fails if another sender has taken over.
+NODISCARD enum status feed__mark_reset(struct feed_record *self, struct err *err);
 
 // --- The lease
 
@@ -74,7 +74,7 @@ void feed__lease_stop(struct feed_lease *self);
 // Adds the members to a `resolved` event that feed__check_receiver looks for.
 void feed__add_origin(const struct feed_record *self, json_t *event);
 // Compares a claimed record with the last `resolved` event at its destination. SNAPSHOT_TOO_OLD:
-// the nodes were reset since then, and the feed is now marked. IO: the destination is unreadable.
+// the nodes were reset since then, and the feed is now marked. IO: the destination is unreadable, and a reset cannot be ruled out without it.
 NODISCARD enum status feed__check_receiver(struct feed_record *self, struct sink *sink,
                                            struct err *err);
 

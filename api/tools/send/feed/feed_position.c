@@ -4,10 +4,10 @@
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/range.h"
 #include "api/tools/send/feed/feed_internal.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/shard/shard_pin.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -55,7 +55,7 @@ static void note_record(struct stored *self, const Lightcone__V1__Pin *pin) {
 // Below cluster version 14, the owner ends in "NAME PHASE POSITION FENCE". The pin's own timestamp
 // is not trusted, because a merge with a shard that lacks the pin can raise it.
 static void note_pin(struct stored *self, const Lightcone__V1__Pin *pin) {
-    char *next = strchrnul(pin->owner + strlen(FEED_PIN_OWNER), ' ');
+    char *next = strchrnul(pin->owner + strlen(SHARD_FEED_PIN_OWNER), ' ');
     self->position.phase = (enum feed_phase)max_u64(self->position.phase, strtoul(next, &next, 16));
     self->position.at = max_u64(self->position.at, strtoull(next, &next, 16));
     self->fence = max_u64(self->fence, strtoull(next, &next, 16));
@@ -63,7 +63,7 @@ static void note_pin(struct stored *self, const Lightcone__V1__Pin *pin) {
 
 bool feed_pin_is_scanning(const Lightcone__V1__Pin *pin) {
     struct stored stored = {0};
-    if (strstr(pin->owner, FEED_PIN_OWNER) != pin->owner) { return false; }
+    if (!shard_is_feed_owner(slice_from_string(pin->owner))) { return false; }
     (pin->follower != NULL ? note_record : note_pin)(&stored, pin);
     return stored.position.phase == FEED_SCANNING;
 }
@@ -73,7 +73,9 @@ static void note_shard(void *ctx, const Lightcone__V1__ShardRetainResponse *shar
     self->gc = max_u64(self->gc, shard->gc);
     for (size_t i = 0; i < shard->n_pins; i++) {
         const Lightcone__V1__Pin *pin = shard->pins[i];
-        if (pin->id != self->id || strstr(pin->owner, FEED_PIN_OWNER) != pin->owner) { continue; }
+        if (pin->id != self->id || !shard_is_feed_owner(slice_from_string(pin->owner))) {
+            continue;
+        }
         (pin->follower != NULL ? note_record : note_pin)(self, pin);
     }
 }
@@ -130,7 +132,7 @@ static enum status check_history(struct feed_record *self, const struct stored *
 
 // The text belongs to the arena.
 static const char *owner_of(const struct feed_record *self) {
-    return arena_format(FEED_PIN_OWNER "%.*s", NAME_SHOWN, self->name);
+    return arena_format(SHARD_FEED_PIN_OWNER "%.*s", NAME_SHOWN, self->name);
 }
 
 // Completes `how` from the position. The texts belong to the arena.
@@ -215,12 +217,12 @@ static enum status try_claim(struct feed_record *self, struct feed_position *pos
     return st;
 }
 
-// Only time tells a sender that was killed from one that is running.
+// A sender that was killed differs from a running one only in that its lease expires.
 enum status feed__claim(struct feed_record *self, struct feed_position *position, struct err *err) {
-    const struct wait patience = wait_start(FEED_LEASE_MS + FEED_SAVE_MS, 0);
+    const struct wait deadline = wait_start(FEED_LEASE_MS + FEED_SAVE_MS, 0);
     enum status st = STATUS_OK;
     while ((st = try_claim(self, position, err)) == STATUS_ALREADY_EXISTS && !interrupt_came()) {
-        if (wait_is_over(&patience)) {
+        if (wait_is_over(&deadline)) {
             return err_set(err, st,
                            "another sender is running feed %.40s: stop it, or use a new name",
                            self->name);
@@ -279,40 +281,16 @@ enum status feed_reserve(const struct session *session, const char *name,
     return feed__claim(&record, &position, err);
 }
 
-struct reset {
-    struct stored stored;
-    struct range range;
-};
-
-static void note_range(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
-    struct reset *self = ctx;
-    note_shard(&self->stored, shard);
-    for (size_t i = 0; i < shard->n_pins; i++) {
-        const Lightcone__V1__Follower *it = shard->pins[i]->follower;
-        if (shard->pins[i]->id != self->stored.id || it == NULL) { continue; }
-        text_add(&self->range.start, slice_make(it->start.data, it->start.len));
-        text_add(&self->range.end, slice_make(it->end.data, it->end.len));
-    }
-}
-
 // A feed that the older files lack cannot resume anyway.
-enum status feed__store_reset(const struct session *session, const char *name, struct err *err) {
+enum status feed__mark_reset(struct feed_record *self, struct err *err) {
     ARENA_SCOPE;
-    struct reset found = {.stored = {.id = feed_pin_id(name)}};
-    struct feed_record record;
-    buf_init(&found.range.start, TEXT_BUF_MAX);
-    buf_init(&found.range.end, TEXT_BUF_MAX);
-    enum status st = retain_find(session, (struct retain_query){found.stored.id, false}, note_range,
-                                 &found, err);
-    if (st == STATUS_OK && found.stored.position.phase != FEED_MISSING) {
-        feed__record_init(&record, session, name, buf_slice(&found.range.start),
-                          buf_slice(&found.range.end));
-        record.follower.process = 0;  // the older files may have a lease
-        const struct follower_position position =
-            describe(&record, &(struct feed_position){.phase = FEED_RESET}, found.stored.fence,
-                     (struct follower_position){0});
-        st = follower_claim(&record.follower, &position, NULL, NULL, err);
-    }
-    range_deinit(&found.range);
-    return st;
+    struct stored stored;
+    const enum status st = load(self, &stored, err);
+    if (st != STATUS_OK || stored.position.phase == FEED_MISSING) { return st; }
+    const struct follower_position position =
+        describe(self, &(struct feed_position){FEED_RESET, .at = self->saved}, stored.fence,
+                 (struct follower_position){.previous = self->saved});
+    return follower_save(&self->follower, &position, NULL, NULL, err) == STATUS_OK
+               ? STATUS_OK
+               : explain(self, &(struct stored){0}, false, err);
 }

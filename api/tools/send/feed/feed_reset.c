@@ -6,7 +6,11 @@
 #include "api/toolkit/base/interrupt.h"
 #include "api/toolkit/base/retry.h"
 #include "api/toolkit/base/text.h"
+#include "api/toolkit/session/call.h"
+#include "api/toolkit/session/range.h"
 #include "api/tools/send/feed/feed_internal.h"
+#include "controlplane/catalog/catalog_epoch_list.h"
+#include "dataplane/hlc/hlc.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -43,6 +47,24 @@ static enum status check_event(const struct feed_record *self, const json_t *eve
                                  strtoull(text_in(event, "epoch"), NULL, 10), err);
 }
 
+// Every reset begins an epoch, so none can have affected a keyspace that is newer than the last.
+static enum status excuse_unreadable(const struct session *session, struct err *err) {
+    ARENA_SCOPE;
+    const Lightcone__V1__KeyspaceListResponse *list =
+        CALL(session, KeyspaceList, NULL, NULL, .freshness = CALL_NEEDS_FRESH);
+    const uint64_t epoch_ms = lc_client_epoch(session->client) >> CATALOG_EPOCH_RANDOM_BITS;
+    for (size_t i = 0; list != NULL && epoch_ms != 0 && i < list->n_keyspaces; i++) {
+        const Lightcone__V1__Keyspace *it = list->keyspaces[i];
+        if (it->id == session->keyspace && it->previously_named_at == 0 &&
+            hlc_wall_us((struct hlc_ts){it->named_at}) / 1000 > epoch_ms) {
+            cli_warn_always(session->cli, "warning: this will prevent a later start: %s",
+                            err->message);
+            return STATUS_OK;
+        }
+    }
+    return err->status;
+}
+
 enum status feed__check_receiver(struct feed_record *self, struct sink *sink, struct err *err) {
     ARENA_SCOPE;
     if (sink->find_last == NULL) { return STATUS_OK; }
@@ -56,13 +78,45 @@ enum status feed__check_receiver(struct feed_record *self, struct sink *sink, st
         json_decref(event);
     }
     buf_deinit(&last);
+    if (st == STATUS_IO) { return excuse_unreadable(self->follower.session, err); }
     if (st != STATUS_WRONG_CLUSTER) { return st; }
     // This fails if another sender has taken over, and so may have written that event.
-    st = feed__advance(self, &(struct feed_position){FEED_RESET, .at = self->saved}, err);
+    st = feed__mark_reset(self, err);
     return st == STATUS_OK ? err_set(err, STATUS_SNAPSHOT_TOO_OLD, FEED_RESET_TEXT) : st;
 }
 
 // --- A reset that a sender or a runner has outlived
+
+struct range_search {
+    uint64_t id;
+    struct range range;
+};
+
+static void note_range(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
+    struct range_search *self = ctx;
+    for (size_t i = 0; i < shard->n_pins; i++) {
+        const Lightcone__V1__Follower *it = shard->pins[i]->follower;
+        if (shard->pins[i]->id != self->id || it == NULL) { continue; }
+        text_add(&self->range.start, slice_make(it->start.data, it->start.len));
+        text_add(&self->range.end, slice_make(it->end.data, it->end.len));
+    }
+}
+
+// The older files may have another range for the feed, and another process's lease.
+static enum status mark_by_name(const struct session *session, const char *name, struct err *err) {
+    struct range_search found = {.id = feed_pin_id(name)};
+    struct feed_record record;
+    buf_init(&found.range.start, TEXT_BUF_MAX);
+    buf_init(&found.range.end, TEXT_BUF_MAX);
+    enum status st =
+        retain_find(session, (struct retain_query){found.id, false}, note_range, &found, err);
+    feed__record_init(&record, session, name, buf_slice(&found.range.start),
+                      buf_slice(&found.range.end));
+    record.follower.process = 0;
+    if (st == STATUS_OK) { st = feed__mark_reset(&record, err); }
+    range_deinit(&found.range);
+    return st;
+}
 
 bool feed_mark_reset(struct cli *cli, const struct err *cause, const char *keyspace,
                      const char *name) {
@@ -75,7 +129,7 @@ bool feed_mark_reset(struct cli *cli, const struct err *cause, const char *keysp
     }
     while (!interrupt_came()) {
         enum status st = lc_keyspace(fresh.client, keyspace, &fresh.keyspace, &err);
-        if (st == STATUS_OK) { st = feed__store_reset(&fresh, name, &err); }
+        if (st == STATUS_OK) { st = mark_by_name(&fresh, name, &err); }
         if (!retry_is_transient(st)) { break; }
         retry_pause(&retry, &err);
     }

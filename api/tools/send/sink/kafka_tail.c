@@ -18,9 +18,9 @@ struct reader {
 
 // Returns NULL after the timeout.
 static rd_kafka_message_t *next_record(const struct reader *self) {
-    const struct wait patience = wait_start(self->timeout_ms, 0);
+    const struct wait deadline = wait_start(self->timeout_ms, 0);
     rd_kafka_message_t *record = NULL;
-    while (record == NULL && !wait_is_over(&patience)) {
+    while (record == NULL && !wait_is_over(&deadline)) {
         (void)rd_kafka_poll(self->handle, 0);  // fetches a token if one is due
         record = rd_kafka_consume(self->topic, 0, POLL_MS);
     }
@@ -60,6 +60,16 @@ static rd_kafka_resp_err_t search(const struct reader *self) {
     return error;
 }
 
+// The remedy comes first, because a job's problem has a limited size.
+static enum status explain(struct err *err) {
+    err_wrap(
+        err,
+        err->status == STATUS_IO
+            ? "cannot read the Kafka topic to detect a reset of all nodes; allow that, or accept the risk with write_only=true in --kafka-config"
+            : "cannot read the Kafka topic");
+    return err->status;
+}
+
 enum status kafka_tail_find(const struct kafka_tail *self, struct slice text, struct buf *out,
                             struct err *err) {
     static const char *const overrides[][2] = {{"enable.partition.eof", "true"},
@@ -76,8 +86,8 @@ enum status kafka_tail_find(const struct kafka_tail *self, struct slice text, st
                             .timeout_ms = self->timeout_ms, .text = text, .found = out};
     if (reader.handle == NULL) {
         rd_kafka_conf_destroy(settings);
-        return err_set(err, STATUS_IO, "cannot read the Kafka topic with these settings: %s",
-                       cause);
+        (void)err_set(err, STATUS_IO, "%s", cause);
+        return explain(err);
     }
     reader.topic = rd_kafka_topic_new(reader.handle, self->topic, NULL);
     const rd_kafka_resp_err_t error =
@@ -88,6 +98,6 @@ enum status kafka_tail_find(const struct kafka_tail *self, struct slice text, st
     // Some gateways implement only the producer's part of the protocol.
     const bool is_lasting = error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
                             error == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE;
-    return err_set(err, is_lasting ? STATUS_IO : STATUS_UNAVAILABLE,
-                   "cannot read the Kafka topic: %s", rd_kafka_err2str(error));
+    (void)err_set(err, is_lasting ? STATUS_IO : STATUS_UNAVAILABLE, "%s", rd_kafka_err2str(error));
+    return explain(err);
 }

@@ -41,7 +41,7 @@ struct sink {
     void (*destroy)(struct sink *self);
     // NULL unless the destination has partitions. It waits for the answer.
     enum status (*count_partitions)(struct sink *self, uint32_t *out_count, struct err *err);
-    // NULL for a webhook. Appends to `out` the last line, or record of the first partition, that
+    // NULL if write-only. Appends to `out` the last line, or record of the first partition, that
     // has the text, if it is near the end. IO: the sender is unable to read its destination.
     enum status (*find_last)(struct sink *self, struct slice text, struct buf *out,
                              struct err *err);

@@ -313,15 +313,23 @@ static const char *set(struct kafka *self, const char *name, const char *value) 
                : "this librdkafka was built without that feature";
 }
 
+static const char *set_write_only(struct kafka *self, const char *value) {
+    const bool is_write_only = strcmp(value, "true") == 0;
+    self->sink.find_last = is_write_only ? NULL : find_last;
+    return is_write_only || strcmp(value, "false") == 0 ? NULL : "expected true or false";
+}
+
 static const char *take_setting(void *ctx, char *line) {
     char *value = strchr(line, '=');
     if (value == NULL) { return "expected NAME=VALUE"; }
     *value++ = '\0';
     struct kafka *self = ctx;
     const char *name = secrets_trim(line);
-    if (strcmp(name, "token_process") != 0) { return set(self, name, secrets_trim(value)); }
+    value = secrets_trim(value);
+    if (strcmp(name, "write_only") == 0) { return set_write_only(self, value); }
+    if (strcmp(name, "token_process") != 0) { return set(self, name, value); }
     mem_free(self->token_process);
-    self->token_process = mem_strdup(secrets_trim(value));
+    self->token_process = mem_strdup(value);
     rd_kafka_conf_set_oauthbearer_token_refresh_cb(self->settings, on_token_due);
     return NULL;
 }
