@@ -47,9 +47,7 @@ static void changed(struct router_call *router, const struct router_result *resu
 void admin__access_change(struct admin_call *call, enum status st, struct err *err,
                           void (*reply)(struct admin_call *call)) {
     const struct admin_access *self = call->progress;
-    if (st == STATUS_OK) {
-        st = catalog_access_change_check(node_core_catalog(admin__core(call)), &self->command, err);
-    }
+    if (st == STATUS_OK) { st = catalog_access_change_check(&self->command, err); }
     if (admin__failed(call, st, err)) { return; }
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);

@@ -29,9 +29,7 @@ static void describe_plan(struct rebuilding *self) {
     describe_order(self->call, &plan->order, out);
     out->catalog_complete_until = plan->catalog_closed.v;
     out->clock = hlc_from_wall(node_core_machine_time_us(admin__core(self->call))).v;
-    if (plan->cluster_version < CLUSTER_VERSION_RANGE_RECOVERY) {
-        out->upgrades_to = CLUSTER_VERSION_RANGE_RECOVERY;
-    }
+    if (plan->cluster_version < CLUSTER_VERSION_MIN) { out->upgrades_to = CLUSTER_VERSION_MIN; }
     out->keyspaces = admin__alloc(self->call, count * sizeof(Lightcone__V1__KeyspaceRemains *));
     for (uint32_t i = 0; i < count; i++) {
         const struct catalog_keyspace *keyspace = catalog_keyspace_at(plan->catalog, i);

@@ -70,9 +70,7 @@ void admin__cluster_settings(struct admin_call *call) {
     for (size_t i = 0; i < request->n_set && st == STATUS_OK; i++) {
         st = catalog_set_add(&command, request->set[i]->name, request->set[i]->value, &err);
     }
-    if (st == STATUS_OK) {
-        st = catalog_set_check(node_core_catalog(admin__core(call)), &command, &err);
-    }
+    if (st == STATUS_OK) { st = catalog_set_check(&command, &err); }
     if (admin__failed(call, st, &err)) { return; }
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);

@@ -87,8 +87,7 @@ void admin__topic_create(struct admin_call *call) {
     if (keyspace == NULL) { return; }
     const struct catalog_create_topic command = {keyspace->id, slice_from_string(request->name)};
     struct err err;
-    const enum status st =
-        catalog_create_topic_check(node_core_catalog(admin__core(call)), &command, &err);
+    const enum status st = catalog_create_topic_check(&command, &err);
     if (admin__failed(call, st, &err)) { return; }
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);

@@ -19,7 +19,7 @@ struct catalog *catalog_create(void) {
     struct catalog *self = mem_alloc(sizeof(*self));
     self->nodes = mem_alloc_array(CATALOG_NODES_MAX, sizeof(*self->nodes));
     self->map = shard_map_create();
-    self->cluster_version = CLUSTER_VERSION_1;
+    self->cluster_version = CATALOG_LEGACY_FIRST_VERSION;
     self->next_node = 1;
     self->next_keyspace = 1;
     self->next_shard = CATALOG_FIRST_DATA_SHARD;
@@ -56,7 +56,7 @@ void catalog_destroy(struct catalog *self) {
 
 void catalog__reset(struct catalog *self) {
     // The map stays where it is, because others hold its address; what it has is only routing.
-    struct catalog fresh = {.cluster_version = CLUSTER_VERSION_1,
+    struct catalog fresh = {.cluster_version = CATALOG_LEGACY_FIRST_VERSION,
                             .next_node = 1,
                             .next_keyspace = 1,
                             .next_shard = CATALOG_FIRST_DATA_SHARD,
@@ -69,7 +69,7 @@ void catalog__reset(struct catalog *self) {
 
 void catalog_bootstrap(struct catalog *self, const struct node_id *members, uint32_t count,
                        uint32_t cluster_version) {
-    ASSERT(cluster_version >= CLUSTER_VERSION_1);
+    ASSERT(cluster_version >= CATALOG_LEGACY_FIRST_VERSION);
     ASSERT(count >= 1);
     ASSERT(count <= SHARD_REPLICAS_MAX);
     if (self->version > 0) { return; }
@@ -263,7 +263,7 @@ struct name_times {
 
 static struct name_times name_times(const struct catalog *self,
                                     const struct catalog_keyspace *keyspace) {
-    if (self->applying.v == 0 || self->cluster_version < CLUSTER_VERSION_NAME_TIMES) {
+    if (self->applying.v == 0) {
         return (struct name_times){keyspace->named_at, keyspace->previously_named_at};
     }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(self, keyspace->id);
@@ -402,7 +402,7 @@ uint64_t catalog_digest(const struct catalog *self) {
     codec_put_u32(&w, self->next_node);
     codec_put_u32(&w, self->next_keyspace);
     codec_put_u64(&w, self->next_shard);
-    if (self->cluster_version > CLUSTER_VERSION_1) { codec_put_u32(&w, self->cluster_version); }
+    if (!catalog__legacy_digest_omits_version(self)) { codec_put_u32(&w, self->cluster_version); }
     if (self->epochs.version > 0) { catalog__epochs_encode(&w, &self->epochs); }
     if (self->settings.version > 0) { catalog__settings_encode(&w, &self->settings); }
     if (self->removals.version > 0) { catalog__removals_encode(&w, &self->removals); }

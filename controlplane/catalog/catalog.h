@@ -31,7 +31,7 @@ enum {
     CATALOG_KEYSPACE_SHARDS_MAX = 4096,
     CATALOG_SPLITS_SIZE_MAX = 1 << 20,  // bytes of all explicit splits of one command
     CATALOG_REPLICAS_DEFAULT_MAX = 3,
-    CATALOG_RETENTION_MS = 4 * 3600 * 1000,  // of keyspaces created from cluster version 8 on
+    CATALOG_RETENTION_MS = 4 * 3600 * 1000,  // of new keyspaces
     CATALOG_RAISE_NODES_MAX = CATALOG_NODES_MAX + SHARD_REPLICAS_MAX,
     CATALOG_FIRST_DATA_SHARD = 16,  // 1 is SHARD_CATALOG, the rest below is kept for later groups
 };
@@ -42,7 +42,7 @@ enum catalog_node_state {
     CATALOG_NODE_SUSPECT,
     CATALOG_NODE_DRAINED,
     CATALOG_NODE_DECOMMISSIONED,
-    CATALOG_NODE_LEAVING,  // gives its replicas away; from version 6 on, as is the next
+    CATALOG_NODE_LEAVING,  // gives its replicas away
     CATALOG_NODE_DEAD,     // silent for so long that its replicas are replaced
     CATALOG_NODE_STATE_COUNT
 };
@@ -70,9 +70,8 @@ struct catalog_policy {
     uint64_t version;  // of its last change; 0 = there was none, and the rest is zero
     uint32_t voters;   // 0 = the keyspace's replicas
     enum catalog_survive survive;
-    char allowed[CATALOG_REGIONS_SIZE];  // empty = all
-    char leaders[CATALOG_REGIONS_SIZE];  // the best first; empty = any
-    // The rest needs CLUSTER_VERSION_READ_REPLICAS.
+    char allowed[CATALOG_REGIONS_SIZE];         // empty = all
+    char leaders[CATALOG_REGIONS_SIZE];         // the best first; empty = any
     char readers[CATALOG_REGIONS_SIZE];         // get a learner if they have no voter
     char former_readers[CATALOG_REGIONS_SIZE];  // were removed from `readers`; their learners go
     uint64_t max_read_age_ms;                   // of follower reads; 0 = no limit
@@ -91,10 +90,9 @@ struct catalog_node {
     uint64_t version;  // of its last change
     struct catalog_intent intent;
     bool fenced;  // decommissioned by a recovery: no node listens to it any more
-    // The node's name in its certificate, from cluster version 9 on; empty without TLS. The first
+    // The node's name in its certificate; empty without TLS. The first
     // name that it registers stays, but "*" gives way to a name.
     char certificate[CATALOG_CERTIFICATE_SIZE];
-    // The rest needs CLUSTER_VERSION_RECORDS.
     uint8_t slot_shift;  // see catalog_slot.h
     // The host:port of further client services, which the API layer numbers; empty = not served.
     char services[CATALOG_SERVICES_MAX][CATALOG_ADDRESS_SIZE_MAX];
@@ -121,7 +119,7 @@ struct catalog_home_history {
     uint16_t inherited[SHARD_HOME_NUMBERS];                            // as in shard_homes
 };
 
-// By value on disk. All but the first need CLUSTER_VERSION_HOME_STATES.
+// By value on disk.
 enum catalog_home_state {
     CATALOG_HOME_OPEN,          // also of an ordinary keyspace
     CATALOG_HOME_INITIALIZING,  // it replicates, but refuses clients until it has the data
@@ -210,7 +208,7 @@ void catalog_encode_delta(const struct catalog *self, uint64_t since, struct cod
 // repeated and reordered. STATUS_CORRUPT: nothing was changed; only of a delta that decodes, but
 // contradicts itself or what is held, a part may have been taken, and never the version.
 // A catalogue that a catalog_machine feeds learns from its log alone: deltas are checked, and
-// skipped with STATUS_OK. From cluster version 7 on, a delta behind a gap is skipped as a whole: it
+// skipped with STATUS_OK. A delta behind a gap is skipped as a whole: it
 // could bring back what has been removed.
 NODISCARD enum status catalog_apply_delta(struct catalog *self, struct slice delta);
 // Finds the catalogue's own group in a delta, whatever it starts from. The caller owns *out.
@@ -223,30 +221,30 @@ enum catalog_command_kind {
     CATALOG_PLACE_SHARD,
     CATALOG_CANCEL_SHARD,
     CATALOG_REPORT_SHARD,
-    CATALOG_RAISE_VERSION,   // unknown to programs that speak version 1 alone
-    CATALOG_CREATE_TOPIC,    // from version 3 on
-    CATALOG_ALTER_TOPIC,     // from version 4 on
-    CATALOG_SET,             // from version 6 on; catalog_settings.h
-    CATALOG_SET_NODE_STATE,  // likewise, as are the next two; catalog_orders.h
+    CATALOG_RAISE_VERSION,
+    CATALOG_CREATE_TOPIC,
+    CATALOG_ALTER_TOPIC,
+    CATALOG_SET,             // catalog_settings.h
+    CATALOG_SET_NODE_STATE,  // catalog_orders.h, as are the next two
     CATALOG_STEER_SHARDS,
     CATALOG_ALTER_KEYSPACE,
-    CATALOG_RETIRE_KEYSPACE,  // from version 7 on; catalog_removal.h
-    CATALOG_RECOVER_SHARD,    // likewise; catalog_recover.h
-    CATALOG_CHANGE_ACCESS,    // from version 9 on; catalog_access.h
-    CATALOG_DELETE_TOPIC,     // from version 11 on
+    CATALOG_RETIRE_KEYSPACE,  // catalog_removal.h
+    CATALOG_RECOVER_SHARD,    // catalog_legacy.h
+    CATALOG_CHANGE_ACCESS,    // catalog_access.h
+    CATALOG_DELETE_TOPIC,
     CATALOG_COMMAND_KIND_COUNT,
-    CATALOG_TAKE_ID = 32,  // from version 6 on; catalog_range.h
+    CATALOG_TAKE_ID = 32,  // catalog_range.h
     CATALOG_REPORT_SPLIT,
-    CATALOG_REBUILD,              // catalog_recover.h
+    CATALOG_REBUILD,              // catalog_legacy_recover.c
     CATALOG_MERGE,                // catalog_merge.h
     CATALOG_SET_HOMES,            // catalog_homes.h
-    CATALOG_RECOVER_RANGES = 48,  // from version 12 on, like the next; catalog_recover.h
+    CATALOG_RECOVER_RANGES = 48,  // catalog_recover.h, like the next
     CATALOG_REPLACE,
     CATALOG_ADD_EPOCH = 50,   // catalog_epochs.h
     CATALOG_CHANGE_JOB = 64,  // catalog_jobs.h
 };
 
-// state and version of the node are not part of the command. A certificate needs version 9.
+// state and version of the node are not part of the command.
 struct catalog_register_node {
     struct catalog_node node;  // id 0 = give one; otherwise it must match the incarnation on record
 };
@@ -257,13 +255,12 @@ struct catalog_create_keyspace {
                            // even byte ranges)
     uint32_t split_count;  // explicit split keys, ascending, user keys
     const struct slice *splits;
-    uint64_t ttl_ms;  // 0 = none
-    // The rest needs CLUSTER_VERSION_PLACED_CREATION.
+    uint64_t ttl_ms;               // 0 = none
     struct catalog_policy policy;  // voters 0 = there is none
     uint32_t unfit_count;
     struct node_id unfit[CATALOG_NODES_MAX];  // get replicas only if no other node can
     char homes[CATALOG_REGIONS_SIZE];         // the regions of an active-active keyspace, or empty
-    uint8_t mode;  // 0, SHARD_STRICT_TAG or SHARD_RECORD_TAG; needs CLUSTER_VERSION_STRICT
+    uint8_t mode;                             // 0, SHARD_STRICT_TAG or SHARD_RECORD_TAG
     struct shard_options options;
 };
 // Intent: the members that a shard is to have. The shard's leader goes there step by step and
@@ -300,9 +297,8 @@ struct catalog_create_topic {
     struct slice name;  // as that of a keyspace
 };
 void catalog_create_topic_encode(struct codec_writer *w, const struct catalog_create_topic *self);
-// Checks the name (INVALID_ARGUMENT) and the cluster's version (FAILED_PRECONDITION).
-NODISCARD enum status catalog_create_topic_check(const struct catalog *catalog,
-                                                 const struct catalog_create_topic *self,
+// Checks the name (INVALID_ARGUMENT).
+NODISCARD enum status catalog_create_topic_check(const struct catalog_create_topic *self,
                                                  struct err *err);
 enum catalog_setting {
     CATALOG_SET_PAUSED = 1,
@@ -318,7 +314,7 @@ struct catalog_alter_topic {
     struct command_topic settings;
 };
 void catalog_alter_topic_encode(struct codec_writer *w, const struct catalog_alter_topic *self);
-// Checks the settings (INVALID_ARGUMENT), the topic (NOT_FOUND) and the cluster's version.
+// Checks the settings (INVALID_ARGUMENT) and the topic (NOT_FOUND).
 NODISCARD enum status catalog_alter_topic_check(const struct catalog *catalog,
                                                 const struct catalog_alter_topic *self,
                                                 struct err *err);
@@ -337,7 +333,7 @@ struct catalog_delete_topic {
     uint64_t version;
 };
 void catalog_delete_topic_encode(struct codec_writer *w, const struct catalog_delete_topic *self);
-// Checks the topic (NOT_FOUND) and the cluster's version. Deleting an id again succeeds.
+// Checks the topic (NOT_FOUND). Deleting an id again succeeds.
 NODISCARD enum status catalog_delete_topic_check(const struct catalog *catalog,
                                                  const struct catalog_delete_topic *self,
                                                  struct err *err);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // catalog_access.h - grants, tokens and revoked certificates, and the command that changes them.
-// Invariants: there are none below cluster version 9; ids are never given twice; no two grants are
+// Invariants: ids are never given twice; no two grants are
 //             alike; a grant names a keyspace that is not erased; no secret is held.
 // Ownership:  as in catalog.h: pointers are valid until the next change.
 // See:        controlplane/catalog/README.md; tests/unit/controlplane/catalog/catalog_access_test.c
@@ -79,7 +79,7 @@ static inline struct slice catalog_grant_prefix(const struct catalog_grant *gran
 
 // --- Revocations
 // The revoked certificates, which are stored and sent with the grants.
-// Invariants: there are none below cluster version 12; only a removal makes a certificate valid
+// Invariants: only a removal makes a certificate valid
 //             again; a later cutoff for root always fits.
 // Ownership:  a list owns its items. That of the catalog is valid until the next change.
 // See:        docs/how-to/tls.md; tests/unit/controlplane/catalog/catalog_access_test.c
@@ -111,7 +111,7 @@ void catalog_revocations_decode(struct codec_reader *r, struct catalog_revocatio
 
 // --- Changes
 // The command that changes grants and tokens, and its receipt.
-// Invariants: it needs cluster version 9; a command takes effect once, however late it is retried:
+// Invariants: a command takes effect once, however late it is retried:
 //             its receipt is kept, and a command older than the receipts is refused.
 
 enum { CATALOG_RECEIPTS_MAX = 256 };
@@ -122,8 +122,8 @@ enum catalog_access_step {
     CATALOG_GRANT_REMOVE,       // takes grant.user and grant.id; id 0 = all its grants and tokens
     CATALOG_TOKEN_CREATE,       // takes `token` but for id and version
     CATALOG_TOKEN_REVOKE,       // takes token.id
-    CATALOG_TOKEN_RESTORE,      // takes `token` but for its version; needs cluster version 11
-    CATALOG_REVOCATION_ADD,     // takes `revocation` except its id; needs cluster version 12
+    CATALOG_TOKEN_RESTORE,      // takes `token` but for its version
+    CATALOG_REVOCATION_ADD,     // takes `revocation` except its id
     CATALOG_REVOCATION_REMOVE,  // takes `revocation`
     CATALOG_ACCESS_STEP_COUNT
 };
@@ -138,11 +138,10 @@ struct catalog_access_change {
     struct catalog_revocation revocation;
 };
 void catalog_access_change_encode(struct codec_writer *w, const struct catalog_access_change *self);
-// Checks the fields (INVALID_ARGUMENT) and the cluster's version (FAILED_PRECONDITION). Applying it
+// Checks the fields (INVALID_ARGUMENT). Applying it
 // may also end NOT_FOUND (keyspace, grant, token), RESOURCE_EXHAUSTED, or FAILED_PRECONDITION when
 // receipts since `seen` are gone.
-NODISCARD enum status catalog_access_change_check(const struct catalog *catalog,
-                                                  const struct catalog_access_change *self,
+NODISCARD enum status catalog_access_change_check(const struct catalog_access_change *self,
                                                   struct err *err);
 
 struct catalog_receipt {

@@ -200,17 +200,8 @@ enum status catalog__grant_check(const struct catalog_grant *self, struct err *e
     return catalog__user_check(self->user, err);
 }
 
-enum status catalog_access_change_check(const struct catalog *catalog,
-                                        const struct catalog_access_change *self, struct err *err) {
-    if (is_of_revocations(self->step)) {
-        return catalog__check_version(catalog, CLUSTER_VERSION_REVOCATION, "revoking a certificate",
-                                      err);
-    }
-    const bool restores = self->step == CATALOG_TOKEN_RESTORE;
-    const enum status st = catalog__check_version(
-        catalog, restores ? CLUSTER_VERSION_TOKEN_RESTORE : CLUSTER_VERSION_GRANTS,
-        restores ? "restoring a token" : "access control", err);
-    if (st != STATUS_OK || self->step == CATALOG_TOKEN_REVOKE) { return st; }
+enum status catalog_access_change_check(const struct catalog_access_change *self, struct err *err) {
+    if (is_of_revocations(self->step) || self->step == CATALOG_TOKEN_REVOKE) { return STATUS_OK; }
     if (self->step == CATALOG_GRANT_ADD) { return catalog__grant_check(&self->grant, err); }
     return catalog__user_check(is_of_grants(self->step) ? self->grant.user : self->token.user, err);
 }
@@ -405,7 +396,7 @@ static void keep_receipt(struct catalog__access *access, const struct catalog_re
 enum status catalog__apply_access(struct catalog *self, const struct catalog_access_change *command,
                                   struct catalog_receipt *out, struct err *err) {
     struct catalog__access *access = &self->access;
-    enum status st = catalog_access_change_check(self, command, err);
+    enum status st = catalog_access_change_check(command, err);
     if (st != STATUS_OK) { return st; }
     for (uint32_t i = 0; i < access->receipt_count; i++) {
         if (access->receipts[i].nonce != command->nonce) { continue; }

@@ -152,9 +152,7 @@ enum status catalog__apply_recover_ranges(struct catalog *self,
     if (held != NULL && slice_equal(bytes_slice(held->recovery), bytes_slice(first->recovery))) {
         return STATUS_OK;
     }
-    enum status st =
-        catalog__check_version(self, CLUSTER_VERSION_RANGE_RECOVERY, "this recovery", err);
-    if (st == STATUS_OK) { st = catalog_gone_check(self, &command->gone, err); }
+    enum status st = catalog_gone_check(self, &command->gone, err);
     if (st == STATUS_OK && digest_of_replaced(self, command->shards) != command->digest) {
         st = err_set(err, STATUS_FAILED_PRECONDITION, "the shard was modified concurrently");
     }
@@ -170,8 +168,7 @@ void catalog_begin_generation(struct catalog *self, const struct catalog_rebuild
                               struct shard_id largest_shard) {
     self->next_shard = max_u64(self->next_shard, largest_shard.v + 1) + CATALOG_REBUILD_ID_LEAP;
     catalog__leap(self, order);
-    self->cluster_version =
-        (uint32_t)max_u64(self->cluster_version, CLUSTER_VERSION_RANGE_RECOVERY);
+    catalog__legacy_upgrade(self);
     self->removals.version = self->version;
     struct shard_map *group = shard_map_create();
     catalog_rebuild_keep(group, catalog_shard(self, SHARD_CATALOG), &order->recovery);
@@ -187,7 +184,7 @@ void catalog_replace_encode(struct codec_writer *w, const struct catalog *catalo
 enum status catalog__apply_replace(struct catalog *self, struct slice delta, struct err *err) {
     struct catalog *next = catalog_create();
     enum status st = catalog_apply_delta(next, delta);
-    if (st != STATUS_OK || next->cluster_version < CLUSTER_VERSION_RANGE_RECOVERY ||
+    if (st != STATUS_OK || catalog__legacy_predates_replace(next) ||
         catalog_shard(next, SHARD_CATALOG) == NULL || !catalog__is_sound(next)) {
         st = err_set(err, STATUS_INVALID_ARGUMENT, "cannot decode the new catalog");
     } else if (catalog_generation(next->version) > catalog_generation(self->version)) {

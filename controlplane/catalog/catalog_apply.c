@@ -5,7 +5,6 @@
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -67,14 +66,9 @@ static enum status catalog_apply_register(struct catalog *self,
                                           const struct catalog_register_node *command,
                                           uint64_t *out_id, struct err *err) {
     enum status st = catalog_register_node_check(command, err);
-    if (st == STATUS_OK && command->node.certificate[0] != '\0') {
-        st = catalog__check_version(self, CLUSTER_VERSION_9, "registering a node certificate", err);
-    }
-    if (st == STATUS_OK && catalog__has_services(&command->node)) {
-        st = catalog__check_version(self, CLUSTER_VERSION_RECORDS, "advertising a service", err);
-    }
     if (st == STATUS_OK && command->node.host[0] != '\0') {
-        st = catalog__check_version(self, CLUSTER_VERSION_HOST_DOMAINS, "naming a host", err);
+        st = catalog__check_version(self, CLUSTER_VERSION_HOST_DOMAINS, "naming a host requires",
+                                    err);
     }
     if (st != STATUS_OK) { return st; }
     const struct catalog_node *known = catalog_node_by_incarnation(self, command->node.incarnation);
@@ -137,9 +131,6 @@ static enum status catalog_apply_raise(struct catalog *self,
     self->version++;
     self->cluster_version = command->cluster_version;
     if (!has_bound_jobs) { catalog__bind_jobs(self); }
-    for (uint32_t i = 0; i < self->node_count && !MUTANT(SLOT_NOT_UPGRADED); i++) {
-        catalog__assign_slot(self, &self->nodes[i]);
-    }
     return STATUS_OK;
 }
 
@@ -152,7 +143,8 @@ static enum status catalog_apply_order(struct catalog *self, const struct catalo
         return catalog__apply_set_state(self, &command->set_state, err);
     }
     if (command->kind == CATALOG_STEER_SHARDS) {
-        return catalog__apply_steer(self, command->steer, err);
+        catalog__apply_steer(self, command->steer);
+        return STATUS_OK;
     }
     if (command->kind == CATALOG_RETIRE_KEYSPACE) {
         return catalog__apply_retire(self, &command->retire, err);
@@ -176,7 +168,8 @@ static enum status catalog_apply_order(struct catalog *self, const struct catalo
         return catalog__apply_replace(self, command->replace, err);
     }
     if (command->kind == CATALOG_ADD_EPOCH) {
-        return catalog__apply_add_epoch(self, &command->add_epoch, err);
+        catalog__apply_add_epoch(self, &command->add_epoch);
+        return STATUS_OK;
     }
     if (command->kind == CATALOG_REBUILD) {
         return catalog__apply_rebuild(self, &command->rebuild, err);
@@ -207,9 +200,9 @@ static void catalog_put_result(struct buf *out, uint64_t id, const char *detail,
     buf_deinit(&encoded);
 }
 
-static enum status dispatch(struct catalog *self, const struct catalog__command *command,
-                            uint64_t *out_id, struct catalog_receipt *out_receipt,
-                            struct err *err) {
+enum status catalog__dispatch(struct catalog *self, const struct catalog__command *command,
+                              uint64_t *out_id, struct catalog_receipt *out_receipt,
+                              struct err *err) {
     enum status st = STATUS_OK;
     switch (command->kind) {
     case CATALOG_REGISTER_NODE:
@@ -279,7 +272,11 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
     struct catalog_receipt receipt = {0};
     struct catalog__command decoded;
     enum status st = catalog__command_decode(command, &decoded, &err);
-    if (st == STATUS_OK) { st = dispatch(self, &decoded, &id, &receipt, &err); }
+    if (st == STATUS_OK) {
+        st = self->cluster_version >= CLUSTER_VERSION_MIN
+                 ? catalog__dispatch(self, &decoded, &id, &receipt, &err)
+                 : catalog__legacy_dispatch(self, &decoded, &id, &receipt, &err);
+    }
     catalog__command_deinit(&decoded);
     catalog_put_result(out_result, id, st == STATUS_OK ? "" : err.message, &receipt);
     return st;

@@ -3,7 +3,7 @@
 // version (from format 2 on), the settings (format 3, when they have changed), then nodes,
 // keyspaces and shards that changed after `since`, each as varint count and objects. It names the
 // version it starts from, because the receiver may only claim the version it ends at when it held
-// everything before: with a lost delta between, the objects are welcome and the version is not.
+// everything before: with a lost delta between, the delta is skipped.
 // A delta is decoded twice, first without effect, so that a corrupt one changes nothing; a copy of
 // the reader costs nothing, while an undo would have to be written and tested.
 //
@@ -23,9 +23,6 @@
 #include "dataplane/base/mutant.h"
 
 enum { DELTA_FORMAT = 1, DELTA_FORMAT_VERSIONED = 2, DELTA_FORMAT_SETTINGS = 3 };
-// Added to the format.
-enum { DELTA_REMOVES = 0x80, DELTA_ACCESS = 0x40, DELTA_FORGOTTEN = 0x20 };
-enum { DELTA_EPOCHS = 0x10, DELTA_JOBS = 0x08 };
 
 // Such a copy may have changes that the rebuilt catalog never saw, so it is replaced as a whole.
 static bool precedes_rebuild(uint64_t copy, uint64_t version) {
@@ -58,23 +55,22 @@ static void put_shards(const struct catalog *self, uint64_t since, struct codec_
 
 void catalog_encode_delta(const struct catalog *self, uint64_t since, struct codec_writer *w) {
     if (precedes_rebuild(since, self->version)) { since = 0; }
-    const bool versioned = self->cluster_version > CLUSTER_VERSION_1;
     const bool settings = self->settings.version > since;
-    const uint8_t plain = versioned ? DELTA_FORMAT_VERSIONED : DELTA_FORMAT;
     const bool removes = self->removals.version > since;
     const bool access = self->access.version > since;
     const bool jobs = self->jobs.version > since;
     const uint64_t forgotten = self->absorbed.forgotten;
     const bool epochs = self->epochs.version > since;
-    codec_put_u8(w, (settings ? DELTA_FORMAT_SETTINGS : plain) | (removes ? DELTA_REMOVES : 0) |
-                        (access ? DELTA_ACCESS : 0) | (forgotten > 0 ? DELTA_FORGOTTEN : 0) |
-                        (epochs ? DELTA_EPOCHS : 0) | (jobs ? DELTA_JOBS : 0));
+    codec_put_u8(w, (settings ? DELTA_FORMAT_SETTINGS : DELTA_FORMAT_VERSIONED) |
+                        (removes ? DELTA_REMOVES : 0) | (access ? DELTA_ACCESS : 0) |
+                        (forgotten > 0 ? DELTA_FORGOTTEN : 0) | (epochs ? DELTA_EPOCHS : 0) |
+                        (jobs ? DELTA_JOBS : 0));
     codec_put_varint(w, since);
     codec_put_varint(w, self->version);
     codec_put_u32(w, self->next_node);
     codec_put_u32(w, self->next_keyspace);
     codec_put_u64(w, self->next_shard);
-    if (versioned) { codec_put_u32(w, self->cluster_version); }
+    codec_put_u32(w, self->cluster_version);
     if (settings) { catalog__settings_encode(w, &self->settings); }
     if (epochs) { catalog__epochs_encode(w, &self->epochs); }
     if (removes) { put_removals(self, w); }
@@ -147,37 +143,29 @@ static struct catalog_delta_head catalog_delta_head(struct codec_reader *r) {
     head.next_keyspace = codec_get_u32(r);
     head.next_shard = codec_get_u64(r);
     const bool versioned = format >= DELTA_FORMAT_VERSIONED;
-    head.cluster_version = versioned ? codec_get_u32(r) : CLUSTER_VERSION_1;
+    head.cluster_version = versioned ? codec_get_u32(r) : CATALOG_LEGACY_FIRST_VERSION;
+    if ((first & catalog__legacy_unknown_delta_flags(head.cluster_version)) != 0) { codec_fail(r); }
     if (format == DELTA_FORMAT_SETTINGS) { catalog__settings_decode(r, &head.settings); }
     if ((first & DELTA_EPOCHS) != 0) {
         catalog__epochs_decode(r, &head.epochs);
-        if (head.cluster_version < CLUSTER_VERSION_EPOCHS || head.epochs.version > head.version) {
-            codec_fail(r);
-        }
+        if (head.epochs.version > head.version) { codec_fail(r); }
     }
     if (first >= DELTA_REMOVES) {
         catalog__removals_decode(r, &head.removals);
         head.nodes = get_ids(r);
         head.keyspaces = get_ids(r);
-        if (head.cluster_version < CLUSTER_VERSION_7) { codec_fail(r); }
     }
     if ((first & DELTA_ACCESS) != 0) {
         catalog__access_decode(r, &head.access);
-        if (head.cluster_version < CLUSTER_VERSION_9 || head.access.version > head.version) {
-            codec_fail(r);
-        }
+        if (head.access.version > head.version) { codec_fail(r); }
     }
     if ((first & DELTA_JOBS) != 0) {
         catalog__jobs_decode(r, &head.jobs);
-        if (head.cluster_version < CLUSTER_VERSION_JOBS || head.jobs.version > head.version) {
-            codec_fail(r);
-        }
+        if (head.jobs.version > head.version) { codec_fail(r); }
     }
     if ((first & DELTA_FORGOTTEN) != 0) {
         head.forgotten = codec_get_varint(r);
-        if (head.cluster_version < CLUSTER_VERSION_SHARD_MERGES || head.forgotten > head.version) {
-            codec_fail(r);
-        }
+        if (head.forgotten > head.version) { codec_fail(r); }
     }
     if (head.settings.version > head.version || head.removals.version > head.version) {
         codec_fail(r);
@@ -195,11 +183,6 @@ static bool catalog_delta_fits(const struct catalog_delta_head *head, uint64_t v
     return below && version > 0 && version <= head->version;
 }
 
-// Tells whether objects may have been removed or renamed, in the catalogue or in the delta.
-static bool is_shrinking(const struct catalog *self, const struct catalog_delta_head *head) {
-    return self->cluster_version >= CLUSTER_VERSION_7 || head->cluster_version >= CLUSTER_VERSION_7;
-}
-
 static void catalog_delta_node(struct catalog *self, const struct catalog_delta_head *head,
                                struct codec_reader *r) {
     struct catalog_node node;
@@ -214,20 +197,20 @@ static void catalog_delta_node(struct catalog *self, const struct catalog_delta_
     if (catalog__put_node(self, &node) != STATUS_OK) { codec_fail(r); }
 }
 
-static void catalog_delta_keyspace(struct catalog *self, const struct catalog *seen,
-                                   const struct catalog_delta_head *head, struct codec_reader *r) {
+static void catalog_delta_keyspace(struct catalog *self, const struct catalog_delta_head *head,
+                                   struct codec_reader *r) {
     struct catalog_keyspace keyspace;
     if (catalog__keyspace_decode(r, &keyspace) != STATUS_OK) { return; }
-    const struct catalog_keyspace *held = catalog_keyspace_by_id(seen, keyspace.id);
-    const struct catalog_keyspace *named =
-        catalog_keyspace_by_name(seen, slice_from_string(keyspace.name));
-    if ((held != named && !is_shrinking(seen, head)) ||
-        !catalog_delta_fits(head, keyspace.version,
+    if (!catalog_delta_fits(head, keyspace.version,
                             shard_keyspace_serial(keyspace.id) < head->next_keyspace)) {
         codec_fail(r);
         return;
     }
-    if (self == NULL || (held != NULL && held->version >= keyspace.version)) { return; }
+    if (self == NULL) { return; }
+    const struct catalog_keyspace *held = catalog_keyspace_by_id(self, keyspace.id);
+    const struct catalog_keyspace *named =
+        catalog_keyspace_by_name(self, slice_from_string(keyspace.name));
+    if (held != NULL && held->version >= keyspace.version) { return; }
     // The name's former holder has changed too, and comes later in this delta.
     if (named != NULL && named->id > keyspace.id && !catalog_keyspace_is_deleted(&keyspace)) {
         catalog__drop_keyspace(self, named->id);
@@ -256,9 +239,8 @@ static void catalog_delta_shard(struct catalog *self, const struct catalog_delta
     shard_descriptor_deinit(&shard);
 }
 
-// Reads everything behind the head; `self` NULL = only look. `seen` is the catalogue to compare to.
-static enum status catalog_delta_walk(struct catalog *self, const struct catalog *seen,
-                                      const struct catalog_delta_head *head,
+// Reads everything behind the head; `self` NULL = only look.
+static enum status catalog_delta_walk(struct catalog *self, const struct catalog_delta_head *head,
                                       struct codec_reader *r) {
     uint64_t nodes = codec_get_count(r, 1);
     for (uint64_t i = 0; i < nodes && r->status == STATUS_OK; i++) {
@@ -266,7 +248,7 @@ static enum status catalog_delta_walk(struct catalog *self, const struct catalog
     }
     uint64_t keyspaces = codec_get_count(r, 1);
     for (uint64_t i = 0; i < keyspaces && r->status == STATUS_OK; i++) {
-        catalog_delta_keyspace(self, seen, head, r);
+        catalog_delta_keyspace(self, head, r);
     }
     uint64_t shards = codec_get_count(r, 1);
     for (uint64_t i = 0; i < shards && r->status == STATUS_OK; i++) {
@@ -292,13 +274,13 @@ static enum status take(struct catalog *self, struct catalog_delta_head *head,
                         struct codec_reader *r) {
     const bool follows = head->since <= self->version && head->version > self->version;
     if (head->since > self->version) { MARK("catalog.delta.gap"); }
-    if (!follows && is_shrinking(self, head)) { return STATUS_OK; }
+    if (!follows) { return STATUS_OK; }
     if (head->since == 0 && precedes_rebuild(self->version, head->version)) {
         catalog__reset(self);
     }
     if (head->removals.version > self->removals.version) { take_removals(self, head); }
     if (head->forgotten > self->version && !MUTANT(MERGE_MISSED)) { catalog__clear_shards(self); }
-    const enum status st = catalog_delta_walk(self, self, head, r);
+    const enum status st = catalog_delta_walk(self, head, r);
     if (st == STATUS_OK) { self->absorbed.forgotten = head->forgotten; }
     catalog__prune_absorbed(self);
     if (st != STATUS_OK) { return st; }
@@ -312,10 +294,8 @@ static enum status take(struct catalog *self, struct catalog_delta_head *head,
     if (head->settings.version > self->settings.version) { self->settings = head->settings; }
     if (head->access.version > self->access.version) { catalog__take_access(self, &head->access); }
     if (head->jobs.version > self->jobs.version) { catalog__take_jobs(self, &head->jobs); }
-    if (follows) {
-        self->version = head->version;
-        shard_map_note_version(self->map, head->version);
-    }
+    self->version = head->version;
+    shard_map_note_version(self->map, head->version);
     return STATUS_OK;
 }
 
@@ -324,7 +304,7 @@ enum status catalog_apply_delta(struct catalog *self, struct slice delta) {
     codec_reader_init(&r, delta);
     struct catalog_delta_head head = catalog_delta_head(&r);
     struct codec_reader again = r;
-    enum status st = catalog_delta_walk(NULL, self, &head, &r);
+    enum status st = catalog_delta_walk(NULL, &head, &r);
     if (st == STATUS_OK && self->machine_fed) {
         MARK("catalog.delta.machine_fed");
         // Without a quorum the log stands still, and clients with a newer epoch would be refused.
@@ -337,13 +317,12 @@ enum status catalog_apply_delta(struct catalog *self, struct slice delta) {
 }
 
 bool catalog_delta_group(struct slice delta, struct shard_descriptor *out) {
-    static const struct catalog empty;
     struct codec_reader r;
     codec_reader_init(&r, delta);
     struct catalog_delta_head head = catalog_delta_head(&r);
     *out = (struct shard_descriptor){.id = {0}};
     head.group = out;
-    if (catalog_delta_walk(NULL, &empty, &head, &r) != STATUS_OK) { shard_descriptor_deinit(out); }
+    if (catalog_delta_walk(NULL, &head, &r) != STATUS_OK) { shard_descriptor_deinit(out); }
     catalog_delta_head_deinit(&head);
     return out->id.v != 0;
 }

@@ -61,10 +61,8 @@ void catalog__add_epoch_decode(struct codec_reader *r, struct catalog_add_epoch 
     if (out->term == 0 || out->wall_ms > WALL_MS_MAX) { codec_fail(r); }
 }
 
-enum status catalog__apply_add_epoch(struct catalog *self, const struct catalog_add_epoch *command,
-                                     struct err *err) {
-    const enum status st = catalog__check_version(self, CLUSTER_VERSION_EPOCHS, "an epoch", err);
-    if (st != STATUS_OK || command->term == term_of(self, &self->epochs)) { return st; }
+void catalog__apply_add_epoch(struct catalog *self, const struct catalog_add_epoch *command) {
+    if (command->term == term_of(self, &self->epochs)) { return; }
     struct catalog_epoch_list *list = &self->epochs.list;
     const bool was_recovered = precedes_recovery(self, &self->epochs);
     const uint64_t wall_ms =
@@ -80,5 +78,4 @@ enum status catalog__apply_add_epoch(struct catalog *self, const struct catalog_
         wall_ms << CATALOG_EPOCH_RANDOM_BITS | command->random >> (32 - CATALOG_EPOCH_RANDOM_BITS);
     self->epochs.term = command->term;
     self->epochs.version = ++self->version;
-    return STATUS_OK;
 }

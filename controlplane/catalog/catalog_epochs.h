@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// catalog_epochs.h - the catalog's list of epochs, from CLUSTER_VERSION_EPOCHS on.
+// catalog_epochs.h - the catalog's list of epochs.
 // Invariants: the first epoch after an unsafe cluster recovery replaces all earlier ones.
 // Ownership:  results are valid until the catalog changes.
 // See:        controlplane/catalog/catalog_epoch_list.h

@@ -3,7 +3,7 @@
 // Invariants: homes share their serial number, base name, retention, topics and deletion, so a
 //             command that changes those for one changes them for all. At least one home is open. A
 //             home's stock rights belong to at most one current home. No ordinary keyspace has the
-//             base name. All needs CLUSTER_VERSION_HOMES.
+//             base name.
 // See:        docs/internals/protocols/active-active.md;
 //             tests/unit/controlplane/catalog/catalog_homes_test.c
 #pragma once
@@ -49,7 +49,7 @@ const struct catalog_keyspace *catalog_keyspace_or_home(const struct catalog *se
 uint64_t catalog_siblings_version(const struct catalog *self, uint32_t keyspace);
 
 // SET_HOMES adds and removes homes. A home with an entry in `heirs` is erased. Any other is kept
-// as a removed home, from CLUSTER_VERSION_HOME_STATES on. The result is the catalog's version.
+// as a removed home. The result is the catalog's version.
 struct catalog_set_homes {
     uint32_t keyspace;                   // any of the homes
     uint64_t version;                    // catalog_siblings_version when this was decided
@@ -58,7 +58,7 @@ struct catalog_set_homes {
     struct node_id unfit[CATALOG_NODES_MAX];
     // By the number of a removed home: the id of a remaining one that has all its commits, or 0.
     uint32_t heirs[SHARD_HOME_NUMBERS];
-    // The rest needs CLUSTER_VERSION_HOME_STATES. Homes are given by id; 0 = none.
+    // These homes are given by id; 0 = none.
     uint32_t restored;     // a removed home that returns, although `regions` lacks it
     uint32_t opened;       // an initializing or the restored home, which may serve clients
     uint32_t frozen_heir;  // a remaining home, which takes over all frozen stock rights

@@ -72,8 +72,8 @@ static enum status select_home(const struct catalog *catalog, struct addition *s
     home->policy.voters = home->replicas;
     // A shard without a quorum cannot be repaired, whereas a small one grows to its policy.
     const uint32_t fit = catalog__fit_node_count(catalog, &self->layout);
-    if (catalog->cluster_version >= CLUSTER_VERSION_HOME_QUORUM && self->layout.replicas == 0 &&
-        fit > 0 && 2 * fit < home->replicas) {
+    if (!catalog__legacy_creates_without_quorum(catalog) && self->layout.replicas == 0 && fit > 0 &&
+        2 * fit < home->replicas) {
         home->replicas = 2 * fit - 1;
     }
     return STATUS_OK;
@@ -200,7 +200,7 @@ static void copy_splits(const struct catalog *catalog, struct addition *self,
 
 static enum status check_list(const struct catalog *catalog,
                               const struct catalog_set_homes *command, struct err *err) {
-    const enum status st = catalog__check_homes(catalog, command->regions, err);
+    const enum status st = catalog__check_regions("homes", command->regions, "", err);
     if (st != STATUS_OK) { return st; }
     const struct catalog_keyspace *first =
         catalog_keyspace_shown(catalog, catalog_siblings(catalog, command->keyspace).keyspaces[0]);
@@ -269,7 +269,7 @@ enum status catalog__apply_set_homes(struct catalog *self, const struct catalog_
             catalog__remove_home(self, command, removed.keyspaces[i], &addition.model.homes);
         }
         if (addition.model.homes.count > addition.first_number &&
-            self->cluster_version >= CLUSTER_VERSION_HOME_STATES) {
+            !catalog__legacy_lacks_home_states(self)) {
             addition.model.home_state = CATALOG_HOME_INITIALIZING;
         }
         add_homes(self, &addition);

@@ -101,12 +101,6 @@ enum status catalog__check_base_name(const struct catalog *self, uint32_t keyspa
 
 // --- Settings
 
-enum status catalog__check_homes(const struct catalog *self, const char *regions, struct err *err) {
-    const enum status st =
-        catalog__check_version(self, CLUSTER_VERSION_HOMES, "an active-active keyspace", err);
-    return st != STATUS_OK ? st : catalog__check_regions("homes", regions, "", err);
-}
-
 enum status catalog__check_home_settings(const char *region, const struct catalog_policy *policy,
                                          uint64_t ttl_ms, struct err *err) {
     if (ttl_ms != 0) {

@@ -89,10 +89,7 @@ static enum status check_heir(const struct catalog *self, const struct catalog_s
 enum status catalog__check_home_states(const struct catalog *self,
                                        const struct catalog_set_homes *command,
                                        const struct shard_homes *remaining, struct err *err) {
-    if ((command->restored | command->opened | command->frozen_heir) == 0) { return STATUS_OK; }
-    enum status st =
-        catalog__check_version(self, CLUSTER_VERSION_HOME_STATES, "naming an heir", err);
-    if (st == STATUS_OK && command->restored != 0) { st = check_restore(self, command, err); }
+    enum status st = command->restored != 0 ? check_restore(self, command, err) : STATUS_OK;
     if (st == STATUS_OK && command->frozen_heir != 0) {
         st = check_heir(self, command, remaining, err);
     }
@@ -110,12 +107,11 @@ bool catalog__changes_home_states(const struct catalog *self,
 
 // --- Stock
 
-// Earlier versions leave the bits with the former owner too. That is harmless, as it never returns.
 static void pass_on(const struct catalog *self, struct catalog_home_history *history,
                     uint32_t homes, uint32_t heir) {
     const uint32_t number = shard_home_number(heir);
     history->inherited[number] |= (uint16_t)homes;
-    if (self->cluster_version < CLUSTER_VERSION_HOME_STATES) { return; }
+    if (catalog__legacy_lacks_home_states(self)) { return; }
     for (uint32_t i = 0; i < history->count; i++) {
         history->inherited[i] &= (uint16_t) ~(i == number ? 1U << number : homes);
     }
@@ -151,7 +147,7 @@ void catalog__remove_home(struct catalog *self, const struct catalog_set_homes *
         const uint32_t earlier = history->inherited[number];
         pass_on(self, history, earlier | (has_heir(history, number) ? 0 : 1U << number), heir);
     }
-    if (heir != 0 || self->cluster_version < CLUSTER_VERSION_HOME_STATES) {
+    if (heir != 0 || catalog__legacy_lacks_home_states(self)) {
         catalog__erase(self, id);
         return;
     }

@@ -14,6 +14,7 @@
 #include "controlplane/catalog/catalog_epochs.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_jobs.h"
+#include "controlplane/catalog/catalog_legacy_internal.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_recover.h"
@@ -60,15 +61,19 @@ struct catalog__jobs {
     struct catalog_job *items;  // owned; by id
 };
 
+// Added to the format of a delta.
+enum { DELTA_REMOVES = 0x80, DELTA_ACCESS = 0x40, DELTA_FORGOTTEN = 0x20 };
+enum { DELTA_EPOCHS = 0x10, DELTA_JOBS = 0x08 };
+
 // Above the largest encoding of one object: 850 KB of grants, tokens and revocations.
 enum { CATALOG__OBJECT_SIZE_MAX = 1 << 20 };
 
 struct catalog {
     uint64_t version;
-    uint32_t cluster_version;  // encoded above 1 only: programs that know only 1 know no field
-    uint32_t next_node;        // ids that the next objects get
-    uint32_t next_keyspace;    // likewise
-    uint64_t next_shard;       // likewise
+    uint32_t cluster_version;
+    uint32_t next_node;      // ids that the next objects get
+    uint32_t next_keyspace;  // likewise
+    uint64_t next_shard;     // likewise
     struct catalog_node *nodes;
     uint32_t node_count;
     struct catalog_keyspace *keyspaces;
@@ -152,10 +157,6 @@ struct catalog__merge {
     uint64_t epoch;
     struct slice end;
 };
-struct catalog__rebuild {
-    struct catalog_rebuild order;
-    struct shard_map *shards;  // owned; applying adds to it
-};
 struct catalog__command {
     enum catalog_command_kind kind;
     struct catalog__report_split report_split;
@@ -188,6 +189,10 @@ struct catalog__command {
 NODISCARD enum status catalog__command_decode(struct slice encoded, struct catalog__command *out,
                                               struct err *err);
 void catalog__command_deinit(struct catalog__command *self);
+// Applies a decoded command (catalog_apply.c).
+NODISCARD enum status catalog__dispatch(struct catalog *self,
+                                        const struct catalog__command *command, uint64_t *out_id,
+                                        struct catalog_receipt *out_receipt, struct err *err);
 
 NODISCARD enum status catalog__check_name(struct slice name, struct err *err);
 
@@ -216,9 +221,7 @@ NODISCARD enum status catalog__apply_job(struct catalog *self,
 void catalog__epochs_encode(struct codec_writer *w, const struct catalog_epochs *self);
 void catalog__epochs_decode(struct codec_reader *r, struct catalog_epochs *out);
 void catalog__add_epoch_decode(struct codec_reader *r, struct catalog_add_epoch *out);
-NODISCARD enum status catalog__apply_add_epoch(struct catalog *self,
-                                               const struct catalog_add_epoch *command,
-                                               struct err *err);
+void catalog__apply_add_epoch(struct catalog *self, const struct catalog_add_epoch *command);
 
 // --- Splits (catalog_range.c) -------------------------------------------------------------------
 void catalog__report_split_decode(struct codec_reader *r, struct catalog__report_split *out);
@@ -247,10 +250,9 @@ const struct shard_descriptor *catalog__descriptor_at(const struct catalog *self
 const struct shard_descriptor *catalog__descriptor(const struct catalog *self, struct shard_id id);
 
 // --- Operations (catalog_state.c, catalog_steer.c, catalog_policy.c) ----------------------------
-// FAILED_PRECONDITION below that cluster version; err names the feature.
-NODISCARD enum status catalog__check_version(const struct catalog *self,
-                                             enum cluster_version version, const char *feature,
-                                             struct err *err);
+// FAILED_PRECONDITION below that cluster version. `subject` starts the message: "X requires".
+NODISCARD enum status catalog__check_version(const struct catalog *self, uint32_t version,
+                                             const char *subject, struct err *err);
 // Tells whether the node is a member or a target of a shard.
 bool catalog__holds_replicas(const struct catalog *self, struct node_id node);
 void catalog__set_state_decode(struct codec_reader *r, struct catalog_set_state *out);
@@ -258,8 +260,7 @@ NODISCARD enum status catalog__apply_set_state(struct catalog *self,
                                                const struct catalog_set_state *command,
                                                struct err *err);
 struct catalog_steer *catalog__steer_decode(struct codec_reader *r);
-NODISCARD enum status catalog__apply_steer(struct catalog *self,
-                                           const struct catalog_steer *command, struct err *err);
+void catalog__apply_steer(struct catalog *self, const struct catalog_steer *command);
 // Places or cancels, unless that would be refused (catalog_shard.c).
 void catalog__steer_shard(struct catalog *self, const struct shard_descriptor *shard,
                           const struct catalog_place_shard *place);
@@ -276,6 +277,10 @@ NODISCARD enum status catalog__check_regions(const char *field, const char *list
                                              const char *within, struct err *err);
 // After a PLACE_SHARD: a former read region that gets a learner by hand keeps its learners.
 void catalog__note_manual_learners(struct catalog *self, const struct catalog_place_shard *place);
+// Returns the other keyspace that has the name which the command gives, or NULL.
+const struct catalog_keyspace *catalog__name_holder(const struct catalog *catalog,
+                                                    const struct catalog_alter_keyspace *self);
+NODISCARD enum status catalog__refuse_home_swap(struct err *err);
 void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter_keyspace *out);
 NODISCARD enum status catalog__apply_alter_keyspace(struct catalog *self,
                                                     const struct catalog_alter_keyspace *command,
@@ -321,16 +326,6 @@ NODISCARD enum status catalog__apply_access(struct catalog *self,
 // --- Recovery (catalog_recover.c) ---------------------------------------------------------------
 void catalog__fence_node(const struct catalog *self, struct catalog_node *node,
                          const struct shard_recovery *recovery);
-void catalog__recover_decode(struct codec_reader *r, struct catalog_recover *out);
-NODISCARD enum status catalog__apply_recover(struct catalog *self,
-                                             const struct catalog_recover *command,
-                                             struct err *err);
-
-// --- Rebuilding (catalog_rebuild.c) -------------------------------------------------------------
-void catalog__rebuild_decode(struct codec_reader *r, struct catalog__rebuild *out);
-NODISCARD enum status catalog__apply_rebuild(struct catalog *self,
-                                             const struct catalog__rebuild *command,
-                                             struct err *err);
 
 // --- Topics (catalog_topic.c) -------------------------------------------------------------------
 uint32_t catalog__topic_count(const struct catalog_keyspace *keyspace);
@@ -365,7 +360,7 @@ NODISCARD enum status catalog__apply_report(struct catalog *self,
                                             struct err *err);
 
 // catalog_keyspace.c
-// Returns whether the command needs CLUSTER_VERSION_PLACED_CREATION.
+// Returns whether the command has a policy, unfit nodes or homes.
 bool catalog__is_placed_creation(const struct catalog_create_keyspace *command);
 // Checks that `copies` such keyspaces fit.
 NODISCARD enum status catalog__check_room(const struct catalog *self,
@@ -416,9 +411,6 @@ NODISCARD enum status catalog__check_home_name(struct slice base, struct slice r
 // Checks the form of a new name for a keyspace and its siblings.
 NODISCARD enum status catalog__check_base_name(const struct catalog *self, uint32_t keyspace,
                                                const char *name, struct err *err);
-// Checks the cluster version and the form of the list.
-NODISCARD enum status catalog__check_homes(const struct catalog *self, const char *regions,
-                                           struct err *err);
 // `region` is what policy->allowed must be; NULL = nothing is accepted.
 NODISCARD enum status catalog__check_home_settings(const char *region,
                                                    const struct catalog_policy *policy,

@@ -146,8 +146,7 @@ enum status catalog_job_change_check(const struct catalog *catalog,
                                      const struct catalog_job_change *self, struct err *err) {
     const char *name = self->job.name;
     const struct catalog_job *held = catalog_job(catalog, name);
-    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_JOBS, "a job", err);
-    if (st == STATUS_OK) { st = catalog__check_name(slice_from_string(name), err); }
+    const enum status st = catalog__check_name(slice_from_string(name), err);
     if (st != STATUS_OK) { return st; }
     if (self->step != CATALOG_JOB_CREATE) {
         return held != NULL && held->id == self->job.id

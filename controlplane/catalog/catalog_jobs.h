@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // catalog_jobs.h - the records of the jobs that `lightcone job run` executes.
-// Invariants: there are none below CLUSTER_VERSION_JOBS. Names are unique. An id is the version
+// Invariants: names are unique. An id is the version
 //             that created the job, so it is never reused. From CLUSTER_VERSION_JOB_OPTIONS on, a
 //             job is bound to the keyspace that its spec names, and only a swap or REPLACE moves
 //             it.

@@ -41,7 +41,7 @@ static enum tier tier_of(const struct catalog *self, const struct catalog_create
     if (node->state == CATALOG_NODE_LIVE) {
         return is_unfit(command, node->id) ? TIER_UNFIT : TIER_FIT;
     }
-    if (self->cluster_version < CLUSTER_VERSION_PLACEMENT) { return TIER_EXCLUDED; }
+    if (catalog__legacy_uses_only_live_nodes(self)) { return TIER_EXCLUDED; }
     if (node->state == CATALOG_NODE_DRAINED) { return TIER_DRAINED; }
     if (node->state == CATALOG_NODE_SUSPECT) { return TIER_SUSPECT; }
     if (node->state == CATALOG_NODE_LEAVING && !node->fenced) { return TIER_LEAVING; }
@@ -90,7 +90,7 @@ static bool may_be_down(const struct catalog_create_keyspace *command,
 // therefore replace the worst candidates until there is one.
 static void secure_quorum(const struct catalog *self, const struct catalog_create_keyspace *command,
                           struct placement_node *nodes, uint32_t count) {
-    if (self->cluster_version < CLUSTER_VERSION_FIRST_QUORUM) { return; }
+    if (catalog__legacy_creates_without_quorum(self)) { return; }
     for (const struct catalog_node *spare = self->nodes; spare < self->nodes + self->node_count;
          spare++) {
         bool usable =
@@ -250,7 +250,7 @@ static enum status check_mode(const struct catalog *self,
         return err_set(err, STATUS_RESOURCE_EXHAUSTED,
                        "the cluster has no ids left for strict keyspaces; use a new cluster");
     }
-    return catalog__check_version(self, CLUSTER_VERSION_STRICT, "a strict keyspace", err);
+    return STATUS_OK;
 }
 
 enum status catalog_creation_check(const struct catalog *self,
@@ -258,28 +258,23 @@ enum status catalog_creation_check(const struct catalog *self,
     enum status st = catalog_create_keyspace_check(command, err);
     if (st == STATUS_OK && command->mode != 0) { st = check_mode(self, command, err); }
     if (st == STATUS_OK && command->homes[0] != '\0') {
-        st = catalog__check_homes(self, command->homes, err);
+        st = catalog__check_regions("homes", command->homes, "", err);
         if (st != STATUS_OK) { return st; }
         st = catalog__check_home_settings("", &command->policy, command->ttl_ms, err);
     }
-    if (st == STATUS_OK && command->ttl_ms != 0) {
-        st = catalog_ttl_check(self, command->ttl_ms, err);
-    }
+    if (st == STATUS_OK && command->ttl_ms != 0) { st = catalog_ttl_check(command->ttl_ms, err); }
     if (st == STATUS_OK && shard_has_options(&command->options)) {
-        st = catalog__options_check(self, &command->options, err);
+        st = catalog__options_check(&command->options, err);
     }
     if (st == STATUS_OK && command->options.manual_compaction) {
-        st = catalog__compaction_check(self, command->mode == SHARD_RECORD_TAG, err);
+        st = catalog__compaction_check(command->mode == SHARD_RECORD_TAG, err);
     }
     if (st != STATUS_OK || !catalog__is_placed_creation(command)) { return st; }
-    st = catalog__check_version(self, CLUSTER_VERSION_PLACED_CREATION,
-                                "creating a keyspace with a placement policy", err);
-    if (st != STATUS_OK) { return st; }
     if (command->policy.voters != 0 && command->policy.voters != catalog_creation_voters(command)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "voters and replicas differ; specify only one of them");
     }
-    return catalog_policy_check(self, &command->policy, err);
+    return catalog_policy_check(&command->policy, err);
 }
 
 enum status catalog__apply_create(struct catalog *self,
@@ -298,6 +293,7 @@ enum status catalog__apply_create(struct catalog *self,
     if (st != STATUS_OK) { return st; }
     struct catalog_keyspace keyspace = {.id =
                                             shard_mode_keyspace(command->mode, self->next_keyspace),
+                                        .retention_ms = CATALOG_RETENTION_MS,
                                         .ttl_ms = command->ttl_ms,
                                         .options = command->options};
     st = catalog__decide_replicas(self, command, &keyspace.replicas, err);
@@ -311,15 +307,12 @@ enum status catalog__apply_create(struct catalog *self,
     if (command->policy.voters != 0) {
         keyspace.policy = command->policy;
         keyspace.policy.version = self->version;
-    } else if (keyspace.replicas < wanted && self->cluster_version >= CLUSTER_VERSION_PLACEMENT) {
+    } else if (keyspace.replicas < wanted) {
         keyspace.policy = (struct catalog_policy){.version = self->version, .voters = wanted};
     }
-    if (self->cluster_version >= CLUSTER_VERSION_RETENTION) {
-        keyspace.retention_ms = CATALOG_RETENTION_MS;
-    }
-    // Not shard_is_staging: replicas of release 0.3 test only the prefix, and all must agree.
+    // Not shard_is_staging: a replayed entry must keep its result, which depends only on the prefix.
     keyspace.restored =
-        self->cluster_version >= CLUSTER_VERSION_SHARD_MERGES &&
+
         slice_has_prefix(slice_from_string(keyspace.name), SLICE_LITERAL("restoring-"));
     *out_id = keyspace.id;
     st = catalog__put_keyspace(self, &keyspace);

@@ -39,7 +39,7 @@ enum {
     SNAPSHOT_KIND = 'c',
     KEY_SIZE_MAX = 9,
     FORMAT_VERSION = 1,
-    FORMAT_VERSION_META = 2,      // with the cluster's version, once that is above 1
+    FORMAT_VERSION_META = 2,      // with the cluster's version
     FORMAT_VERSION_SETTINGS = 3,  // and with the settings, once one was given
     RESULT_SIZE_MAX = 1024,
     VALUE_SIZE_MAX = CATALOG__OBJECT_SIZE_MAX,
@@ -100,9 +100,8 @@ static struct slice meta_key(uint8_t out[KEY_SIZE_MAX], uint8_t second) {
 // Seals what was put into payload and adds it to the batch.
 static void machine_put(struct catalog_machine *self, const struct codec_writer *w, uint8_t kind,
                         uint64_t id) {
-    const bool versioned = kind == KEY_META && self->state->cluster_version > CLUSTER_VERSION_1;
-    uint8_t format = versioned ? FORMAT_VERSION_META : FORMAT_VERSION;
-    if (versioned && self->state->settings.version > 0) { format = FORMAT_VERSION_SETTINGS; }
+    uint8_t format = kind == KEY_META ? FORMAT_VERSION_META : FORMAT_VERSION;
+    if (kind == KEY_META && self->state->settings.version > 0) { format = FORMAT_VERSION_SETTINGS; }
     ASSERT(w->status == STATUS_OK);
     uint8_t key[KEY_SIZE_MAX];
     size_t id_size = kind == KEY_META ? 0 : kind == KEY_SHARD ? sizeof(uint64_t) : sizeof(uint32_t);
@@ -200,9 +199,7 @@ static void machine_put_meta(struct catalog_machine *self) {
     codec_put_u32(&w, catalog->next_keyspace);
     codec_put_u64(&w, catalog->next_shard);
     codec_put_u64(&w, self->digest);
-    if (catalog->cluster_version > CLUSTER_VERSION_1) {
-        codec_put_u32(&w, catalog->cluster_version);
-    }
+    codec_put_u32(&w, catalog->cluster_version);
     if (catalog->settings.version > 0) { catalog__settings_encode(&w, &catalog->settings); }
     const bool has_epochs = catalog->epochs.version > 0;
     if (catalog->absorbed.forgotten > 0 || has_epochs) {
@@ -252,14 +249,10 @@ static enum status load_meta(struct catalog_load *self, uint8_t format, struct c
     catalog->next_shard = codec_get_u64(r);
     self->digest = codec_get_u64(r);
     catalog->cluster_version =
-        format >= FORMAT_VERSION_META ? codec_get_u32(r) : (uint32_t)CLUSTER_VERSION_1;
+        format >= FORMAT_VERSION_META ? codec_get_u32(r) : (uint32_t)CATALOG_LEGACY_FIRST_VERSION;
     if (format == FORMAT_VERSION_SETTINGS) { catalog__settings_decode(r, &catalog->settings); }
-    if (catalog->cluster_version >= CLUSTER_VERSION_SHARD_MERGES && codec_remaining(r) > 0) {
-        catalog->absorbed.forgotten = codec_get_u64(r);
-    }
-    if (catalog->cluster_version >= CLUSTER_VERSION_EPOCHS && codec_remaining(r) > 0) {
-        catalog__epochs_decode(r, &catalog->epochs);
-    }
+    if (codec_remaining(r) > 0) { catalog->absorbed.forgotten = codec_get_u64(r); }
+    if (codec_remaining(r) > 0) { catalog__epochs_decode(r, &catalog->epochs); }
     self->begun = true;
     if (catalog->version == 0) { codec_fail(r); }
     return codec_finish(r);
@@ -687,7 +680,7 @@ void catalog_machine_begin_empty(struct catalog_machine *self, struct node_id me
     machine_drop(self);
     machine_write(self);
     self->state = catalog_create();
-    catalog_bootstrap(self->state, &member, 1, CLUSTER_VERSION_1);
+    catalog_bootstrap(self->state, &member, 1, CATALOG_LEGACY_FIRST_VERSION);
     self->hollow = false;
     self->config.catalog->machine_fed = true;
 }

@@ -105,9 +105,7 @@ void catalog__merge_decode(struct codec_reader *r, struct catalog__merge *out) {
 // --- Checks ---
 
 static enum status check_shard(const struct catalog *self, struct shard_id id, struct err *err) {
-    const enum status st =
-        catalog__check_version(self, CLUSTER_VERSION_SHARD_MERGES, "merging shards", err);
-    if (st != STATUS_OK || catalog_shard(self, id) != NULL) { return st; }
+    if (catalog_shard(self, id) != NULL) { return STATUS_OK; }
     return err_set(err, STATUS_NOT_FOUND, "there is no shard %" PRIu64, id.v);
 }
 

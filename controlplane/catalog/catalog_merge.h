@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // catalog_merge.h - the catalog's part in a shard merge, and its list of absorbed shards.
 // Invariants: the right shard carries the merge state; an id is in the shard list or the absorbed
-//             list, never both; all commands need CLUSTER_VERSION_SHARD_MERGES and are idempotent.
+//             list, never both; all commands are idempotent.
 // Ownership:  returned descriptors are valid until the catalog changes; keys are views.
 // See:        controlplane/catalog/README.md; tests/unit/controlplane/catalog/catalog_merge_test.c
 #pragma once

@@ -25,8 +25,7 @@ struct shard_options catalog__options_decode(struct codec_reader *r) {
     return options;
 }
 
-enum status catalog__options_check(const struct catalog *catalog,
-                                   const struct shard_options *options, struct err *err) {
+enum status catalog__options_check(const struct shard_options *options, struct err *err) {
     if (options->max_size > SHARD_LIMIT_MAX || options->max_ops > SHARD_LIMIT_MAX ||
         options->max_bandwidth > SHARD_LIMIT_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "a limit must be at most 2^53, or none");
@@ -34,19 +33,16 @@ enum status catalog__options_check(const struct catalog *catalog,
     if (options->max_size != 0 && options->max_size < MAX_SIZE_MIN) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "max_size: must be at least 1 MiB, or none");
     }
-    return catalog__check_version(catalog, CLUSTER_VERSION_LIMITS, "setting provenance or a limit",
-                                  err);
+    return STATUS_OK;
 }
 
-enum status catalog__compaction_check(const struct catalog *catalog, bool has_records,
-                                      struct err *err) {
+enum status catalog__compaction_check(bool has_records, struct err *err) {
     if (!has_records) {
         return err_set(
             err, STATUS_INVALID_ARGUMENT,
             "compaction: only for etcd keyspaces; use --retention to keep history longer");
     }
-    return catalog__check_version(catalog, CLUSTER_VERSION_MANUAL_COMPACTION,
-                                  "setting the compaction mode", err);
+    return STATUS_OK;
 }
 
 void catalog__options_inherit(struct shard_options *options,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // catalog_orders.h - the commands of operations: states of nodes, targets of many shards, policies.
-// Invariants: all need cluster version 6; an item names what it was decided on, so a late one
+// Invariants: an item names what it was decided on, so a late one
 //             changes nothing; the result of each command is the catalog's version afterwards.
 // See:        controlplane/operations/README.md; tests/unit/controlplane/operations
 #pragma once
@@ -47,22 +47,17 @@ enum catalog_policy_field {
     CATALOG_POLICY_SURVIVE = 2,
     CATALOG_POLICY_ALLOWED = 4,
     CATALOG_POLICY_LEADERS = 8,
-    // From cluster version 8 on.
     CATALOG_ALTER_RETENTION = 16,
     CATALOG_ALTER_NAME = 32,
-    // From cluster version 10 on.
     CATALOG_ALTER_TTL = 64,
-    // From CLUSTER_VERSION_READ_REPLICAS on.
     CATALOG_POLICY_READERS = 128,
     CATALOG_POLICY_READ_AGE = 256,
     // For a home: the policy fields apply to its siblings too.
     CATALOG_ALTER_ALL_HOMES = 512,
-    // From CLUSTER_VERSION_LIMITS on.
     CATALOG_ALTER_PROVENANCE = 1024,
     CATALOG_ALTER_MAX_SIZE = 2048,
     CATALOG_ALTER_MAX_OPS = 4096,
     CATALOG_ALTER_MAX_BANDWIDTH = 8192,
-    // From CLUSTER_VERSION_MANUAL_COMPACTION on.
     CATALOG_ALTER_COMPACTION = 16384,
     CATALOG_ALTER_OPTIONS = 2 * CATALOG_ALTER_COMPACTION - CATALOG_ALTER_PROVENANCE,
 };
@@ -83,17 +78,15 @@ struct catalog_alter_keyspace {
 };
 void catalog_alter_keyspace_encode(struct codec_writer *w,
                                    const struct catalog_alter_keyspace *self);
-// Checks the policy that would result: NOT_FOUND, INVALID_ARGUMENT, FAILED_PRECONDITION (version),
+// Checks the policy that would result: NOT_FOUND, INVALID_ARGUMENT, FAILED_PRECONDITION (swap),
 // ALREADY_EXISTS (name).
 NODISCARD enum status catalog_alter_keyspace_check(const struct catalog *catalog,
                                                    const struct catalog_alter_keyspace *self,
                                                    struct err *err);
-// Checks a complete policy: FAILED_PRECONDITION (version), INVALID_ARGUMENT.
-NODISCARD enum status catalog_policy_check(const struct catalog *catalog,
-                                           const struct catalog_policy *policy, struct err *err);
-// Checks the default ttl of a keyspace: FAILED_PRECONDITION (version), INVALID_ARGUMENT.
-NODISCARD enum status catalog_ttl_check(const struct catalog *catalog, uint64_t ttl_ms,
-                                        struct err *err);
+// Checks a complete policy: INVALID_ARGUMENT.
+NODISCARD enum status catalog_policy_check(const struct catalog_policy *policy, struct err *err);
+// Checks the default ttl of a keyspace: INVALID_ARGUMENT.
+NODISCARD enum status catalog_ttl_check(uint64_t ttl_ms, struct err *err);
 // Returns the number of voters that each shard of the keyspace is to have.
 uint32_t catalog_keyspace_voters(const struct catalog_keyspace *keyspace);
 const char *catalog_survive_name(enum catalog_survive survive);
@@ -101,7 +94,7 @@ const char *catalog_survive_name(enum catalog_survive survive);
 enum { CATALOG_REGIONS_MAX = 8 };
 // Returns the place of a region in a list of a policy, from 0; CATALOG_REGIONS_MAX = it is absent.
 uint32_t catalog_region_place(const char *list, struct slice region);
-// Checks a creation and the cluster version that it needs, but not its name or the nodes.
+// Checks a creation, but not its name or the nodes.
 NODISCARD enum status catalog_creation_check(const struct catalog *self,
                                              const struct catalog_create_keyspace *command,
                                              struct err *err);

@@ -196,15 +196,7 @@ enum status catalog__check_regions(const char *field, const char *list, const ch
     return STATUS_OK;
 }
 
-static enum status check_read_version(const struct catalog *catalog, struct err *err) {
-    return catalog__check_version(catalog, CLUSTER_VERSION_READ_REPLICAS,
-                                  "setting read regions or a maximum read age", err);
-}
-
-static enum status check_read_fields(const struct catalog *catalog,
-                                     const struct catalog_policy *policy, struct err *err) {
-    const enum status st = has_read_fields(policy) ? check_read_version(catalog, err) : STATUS_OK;
-    if (st != STATUS_OK) { return st; }
+static enum status check_read_fields(const struct catalog_policy *policy, struct err *err) {
     const uint64_t age_ms = policy->max_read_age_ms;
     if (age_ms != 0 && (age_ms < CATALOG_READ_AGE_MS_MIN || age_ms > CATALOG_READ_AGE_MS_MAX)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "max_read_age: must be from 1 s to 24 h");
@@ -212,24 +204,20 @@ static enum status check_read_fields(const struct catalog *catalog,
     return catalog__check_regions("read_regions", policy->readers, "", err);
 }
 
-enum status catalog_policy_check(const struct catalog *catalog, const struct catalog_policy *policy,
-                                 struct err *err) {
-    enum status st =
-        catalog__check_version(catalog, CLUSTER_VERSION_PLACEMENT, "a placement policy", err);
-    if (st != STATUS_OK) { return st; }
+enum status catalog_policy_check(const struct catalog_policy *policy, struct err *err) {
     if (policy->voters > SHARD_REPLICAS_MAX || (policy->voters != 0 && policy->voters % 2 == 0)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "voters: %u is not an odd number from 1 to %d",
                        policy->voters, SHARD_REPLICAS_MAX);
     }
-    st = catalog__check_regions("regions", policy->allowed, "", err);
-    if (st == STATUS_OK) { st = check_read_fields(catalog, policy, err); }
+    enum status st = catalog__check_regions("regions", policy->allowed, "", err);
+    if (st == STATUS_OK) { st = check_read_fields(policy, err); }
     return st != STATUS_OK
                ? st
                : catalog__check_regions("leaders", policy->leaders, policy->allowed, err);
 }
 
-static const struct catalog_keyspace *name_holder(const struct catalog *catalog,
-                                                  const struct catalog_alter_keyspace *self) {
+const struct catalog_keyspace *catalog__name_holder(const struct catalog *catalog,
+                                                    const struct catalog_alter_keyspace *self) {
     const struct catalog_keyspace *holder =
         catalog_keyspace_or_home(catalog, slice_from_string(self->name));
     return holder != NULL &&
@@ -244,9 +232,17 @@ static bool weakens(uint32_t old, uint32_t replacement) {
            (shard_has_records(old) && !shard_has_records(replacement));
 }
 
+enum status catalog__refuse_home_swap(struct err *err) {
+    return err_set(
+        err, STATUS_FAILED_PRECONDITION,
+        "an active-active keyspace cannot replace or be replaced, because its regions "
+        "cannot switch atomically; use `backup restore --replace`, or delete the old keyspace "
+        "and rename the new one");
+}
+
 static enum status check_name(const struct catalog *catalog,
                               const struct catalog_alter_keyspace *self, struct err *err) {
-    const struct catalog_keyspace *holder = name_holder(catalog, self);
+    const struct catalog_keyspace *holder = catalog__name_holder(catalog, self);
     if (catalog_keyspace_shown(catalog, self->keyspace) == NULL) {
         return err_set(err, STATUS_NOT_FOUND, "the keyspace was deleted");
     }
@@ -259,16 +255,11 @@ static enum status check_name(const struct catalog *catalog,
                        "it first, then rename the replacement and add the grants again",
                        self->name, shard_has_records(holder->id) ? "record" : "strict");
     }
-    // A restore has checked that no home keeps accepting writes, or was told to give it up.
-    const bool restores = catalog->cluster_version >= CLUSTER_VERSION_HOME_RESTORE &&
-                          shard_is_staging(catalog_keyspace_by_id(catalog, self->keyspace)->name);
+    // A restore has checked that no home keeps accepting writes, or has the order to give it up.
+    const bool restores = shard_is_staging(catalog_keyspace_by_id(catalog, self->keyspace)->name);
     if (holder != NULL && !restores &&
         (shard_is_home(holder->id) || shard_is_home(self->keyspace))) {
-        return err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "an active-active keyspace cannot replace or be replaced, because its regions "
-            "cannot switch atomically; use `backup restore --replace`, or delete the old keyspace "
-            "and rename the new one");
+        return catalog__refuse_home_swap(err);
     }
     if (holder != NULL && self->replaced_version != 0 &&
         holder->version != self->replaced_version) {
@@ -276,7 +267,7 @@ static enum status check_name(const struct catalog *catalog,
                        holder->name);
     }
     // A swap and its undo expect the name to be taken.
-    if (self->replaced_version != 0 && catalog->cluster_version >= CLUSTER_VERSION_SWAP_HOLDER &&
+    if (self->replaced_version != 0 &&
         catalog_keyspace_or_home(catalog, slice_from_string(self->name)) == NULL) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "keyspace %s was renamed or deleted concurrently; see `keyspace list`",
@@ -285,43 +276,25 @@ static enum status check_name(const struct catalog *catalog,
     return catalog__check_base_name(catalog, self->keyspace, self->name, err);
 }
 
-enum status catalog_ttl_check(const struct catalog *catalog, uint64_t ttl_ms, struct err *err) {
-    const enum status st =
-        catalog__check_version(catalog, CLUSTER_VERSION_EXPIRY, "a default TTL", err);
-    if (st != STATUS_OK || ttl_ms <= COMMAND_TTL_MS_MAX) { return st; }
+enum status catalog_ttl_check(uint64_t ttl_ms, struct err *err) {
+    if (ttl_ms <= COMMAND_TTL_MS_MAX) { return STATUS_OK; }
     return err_set(err, STATUS_INVALID_ARGUMENT, "ttl: must be at most 10 years");
-}
-
-static enum status check_sets(const struct catalog *catalog,
-                              const struct catalog_alter_keyspace *self, struct err *err) {
-    const enum status st =
-        (self->sets & READ_FIELDS) != 0 ? check_read_version(catalog, err) : STATUS_OK;
-    if (st != STATUS_OK) { return st; }
-    if (self->ttl_ms != 0 && shard_has_records(self->keyspace)) {
-        return catalog__refuse_record_ttl(err);
-    }
-    if ((self->sets & CATALOG_ALTER_TTL) != 0) {
-        return catalog_ttl_check(catalog, self->ttl_ms, err);
-    }
-    return catalog__check_version(catalog,
-                                  self->sets >= CATALOG_ALTER_RETENTION ? CLUSTER_VERSION_RETENTION
-                                                                        : CLUSTER_VERSION_PLACEMENT,
-                                  self->sets >= CATALOG_ALTER_RETENTION
-                                      ? "changing the name or retention"
-                                      : "a placement policy",
-                                  err);
 }
 
 enum status catalog_alter_keyspace_check(const struct catalog *catalog,
                                          const struct catalog_alter_keyspace *self,
                                          struct err *err) {
-    enum status st = check_sets(catalog, self, err);
+    if (self->ttl_ms != 0 && shard_has_records(self->keyspace)) {
+        return catalog__refuse_record_ttl(err);
+    }
+    enum status st =
+        (self->sets & CATALOG_ALTER_TTL) != 0 ? catalog_ttl_check(self->ttl_ms, err) : STATUS_OK;
     if (st == STATUS_OK && (self->sets & CATALOG_ALTER_OPTIONS) != 0) {
-        st = catalog__options_check(catalog, &self->options, err);
+        st = catalog__options_check(&self->options, err);
     }
     if (st == STATUS_OK &&
         ((self->sets & CATALOG_ALTER_COMPACTION) != 0 || self->options.manual_compaction)) {
-        st = catalog__compaction_check(catalog, shard_has_records(self->keyspace), err);
+        st = catalog__compaction_check(shard_has_records(self->keyspace), err);
     }
     if (st != STATUS_OK) { return st; }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(catalog, self->keyspace);
@@ -339,11 +312,11 @@ enum status catalog_alter_keyspace_check(const struct catalog *catalog,
         st = catalog__check_home_settings(moves_all ? NULL : held->policy.allowed, &policy,
                                           self->ttl_ms, err);
     }
-    return st != STATUS_OK ? st : catalog_policy_check(catalog, &policy, err);
+    return st != STATUS_OK ? st : catalog_policy_check(&policy, err);
 }
 
 static void free_name(struct catalog *self, const struct catalog_alter_keyspace *command) {
-    const struct catalog_keyspace *holder = name_holder(self, command);
+    const struct catalog_keyspace *holder = catalog__name_holder(self, command);
     if (holder == NULL) { return; }
     struct catalog_keyspace deleted = *holder;
     deleted.deletion = command->deletion;
@@ -385,7 +358,7 @@ enum status catalog__apply_alter_keyspace(struct catalog *self,
     if ((command->sets & CATALOG_ALTER_TTL) != 0) { keyspace.ttl_ms = command->ttl_ms; }
     bool swaps = false;
     if ((command->sets & CATALOG_ALTER_NAME) != 0) {
-        const struct catalog_keyspace *holder = name_holder(self, command);
+        const struct catalog_keyspace *holder = catalog__name_holder(self, command);
         swaps = holder != NULL;
         if (holder != NULL) { catalog__options_inherit(&keyspace.options, holder); }
         free_name(self, command);

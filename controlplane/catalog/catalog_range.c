@@ -38,9 +38,6 @@ void catalog__report_split_decode(struct codec_reader *r, struct catalog__report
 }
 
 enum status catalog__apply_take_id(struct catalog *self, uint64_t *out_id, struct err *err) {
-    const enum status st =
-        catalog__check_version(self, CLUSTER_VERSION_SPLITS, "splitting a shard", err);
-    if (st != STATUS_OK) { return st; }
     if (self->shard_count >= CATALOG_SPLIT_SHARDS_MAX || self->next_shard >= SHARD_REMNANT_ID_MIN) {
         return err_set(err, STATUS_RESOURCE_EXHAUSTED,
                        "the cluster has %u of at most %d shards; the remainder is reserved for "
@@ -57,8 +54,6 @@ enum status catalog__apply_report_split(struct catalog *self,
                                         const struct catalog__report_split *command,
                                         struct err *err) {
     const struct shard_split *split = &command->split;
-    enum status st = catalog__check_version(self, CLUSTER_VERSION_SPLITS, "splitting a shard", err);
-    if (st != STATUS_OK) { return st; }
     if (catalog__descriptor(self, split->right) != NULL) {
         MARK("catalog.split.repeated");
         return STATUS_OK;
@@ -91,7 +86,7 @@ enum status catalog__apply_report_split(struct catalog *self,
     self->version++;
     for (size_t i = 0; i < 2; i++) {
         halves[i].map_version = self->version;
-        st = catalog__put_shard(self, &halves[i]);
+        const enum status st = catalog__put_shard(self, &halves[i]);
         ASSERT(st == STATUS_OK);
         shard_descriptor_deinit(&halves[i]);
     }

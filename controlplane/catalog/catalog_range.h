@@ -14,7 +14,7 @@
 // Beyond this no id is given out: the rest is kept for splits that are in progress.
 enum { CATALOG_SPLIT_SHARDS_MAX = CATALOG_SHARDS_MAX / 10 * 9 };
 
-// The command TAKE_ID, from cluster version 6 on. Its result is an id for a right half.
+// The command TAKE_ID. Its result is an id for a right half.
 void catalog_take_id_encode(struct codec_writer *w);
 // The command REPORT_SPLIT: a right half exists, since that epoch. A retry changes nothing.
 void catalog_report_split_encode(struct codec_writer *w, const struct shard_split *split,

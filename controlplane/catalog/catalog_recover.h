@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// catalog_recover.h - the commands of unsafe recovery. The first, RECOVER_SHARD, gives up nodes and
-// lets one replica of a shard continue alone.
-// Invariants: it needs cluster version 7; the fence and the order are one change; the members
-//             change only by the survivor's report, as they do for any shard.
+// catalog_recover.h - the commands of unsafe recovery.
+// Invariants: one change gives up the lost nodes and records the recovery; a shard's members change
+//             only by the survivor's report, as they do for any shard.
 // See:        docs/internals/protocols/recovery.md "Shard quorum loss";
 //             tests/unit/controlplane/catalog/catalog_recover_test.c
 #pragma once
@@ -22,22 +21,12 @@ void catalog_gone_decode(struct codec_reader *r, struct catalog_gone *out);
 // Returns whether the node is among them, or was given up before.
 bool catalog_gone_has(const struct catalog *catalog, const struct catalog_gone *self,
                       struct node_id node);
-// NOT_FOUND (node), FAILED_PRECONDITION (the cluster's version; the catalog needs them).
+// NOT_FOUND (node), FAILED_PRECONDITION (the catalog has no quorum without them).
 NODISCARD enum status catalog_gone_check(const struct catalog *catalog,
                                          const struct catalog_gone *self, struct err *err);
 
-// RECOVER_SHARD. Its result is the catalog's version afterwards.
-struct catalog_recover {
-    struct shard_id shard;
-    uint64_t epoch;  // of the descriptor that it was decided on
-    uint64_t config_epoch;
-    struct catalog_gone gone;
-    struct shard_recovery recovery;
-};
-void catalog_recover_encode(struct codec_writer *w, const struct catalog_recover *self);
-
 // --- Rebuilding the cluster
-// The order to rebuild a cluster, and the command by which release 0.3 did so.
+// The order to rebuild a cluster.
 // Invariants: it takes effect once per order; afterwards the shards still cover each keyspace
 //             exactly, and no id that the lost nodes may have given out is given again.
 // See:        docs/internals/protocols/recovery.md "Rebuilding the catalog";
@@ -66,9 +55,6 @@ bool catalog_rebuild_is_former(const struct catalog_rebuild *self, struct node_i
 // Adds the shard to `kept`, with the survivor as its only member.
 void catalog_rebuild_keep(struct shard_map *kept, const struct shard_descriptor *shard,
                           const struct shard_recovery *recovery);
-// Encodes REBUILD, which only old logs still hold. The ranges in `kept` override the catalog's.
-void catalog_rebuild_encode(struct codec_writer *w, const struct catalog_rebuild *self,
-                            const struct shard_map *kept);
 
 // Returns a copy of what the log was applied to, which the caller destroys.
 struct catalog *catalog_machine_copy(const struct catalog_machine *self);
@@ -98,7 +84,8 @@ void catalog_recover_ranges_encode(struct codec_writer *w, const struct catalog 
                                    const struct catalog_gone *gone, const struct shard_map *shards);
 
 // Turns a private copy into the next generation: the order's survivor is the only member, and the
-// nodes that it does not keep are given up. No shard has an id above `largest_shard` yet.
+// nodes that it does not keep are given up. Its cluster version is at least CLUSTER_VERSION_MIN. No
+// shard has an id above `largest_shard` yet.
 void catalog_begin_generation(struct catalog *self, const struct catalog_rebuild *order,
                               struct shard_id largest_shard);
 // Changes the shards of a private copy as RECOVER_RANGES does.

@@ -46,18 +46,15 @@ struct catalog_gap catalog_erased_before(const struct catalog *self, uint32_t po
     const uint32_t end =
         position < self->keyspace_count ? self->keyspaces[position].id : UINT32_MAX;
     const uint32_t last_serial = (uint32_t)min_u64(self->next_keyspace - 1, SHARD_HOME_SERIAL_MAX);
-    struct catalog_gap gap = {{earlier != NULL ? earlier->id + 1 : 1, shard_home_keyspace(1, 0)},
-                              {self->next_keyspace, 0}};
-    if (self->cluster_version >= CLUSTER_VERSION_HOMES) {
-        gap.high[1] = shard_home_keyspace(last_serial, 0) + SHARD_HOME_NUMBERS;
-    }
+    struct catalog_gap gap = {
+        {earlier != NULL ? earlier->id + 1 : 1, shard_home_keyspace(1, 0)},
+        {self->next_keyspace, shard_home_keyspace(last_serial, 0) + SHARD_HOME_NUMBERS}};
     if (earlier != NULL && shard_is_home(earlier->id)) {
         gap.high[0] = next_home(earlier);
         gap.low[1] = earlier->id - shard_home_number(earlier->id) + SHARD_HOME_NUMBERS;
     }
     const uint32_t last_strict = (uint32_t)min_u64(self->next_keyspace - 1, SHARD_MODE_SERIAL_MAX);
-    for (uint32_t i = 2; i < CATALOG_GAP_RANGES && self->cluster_version >= CLUSTER_VERSION_STRICT;
-         i++) {
+    for (uint32_t i = 2; i < CATALOG_GAP_RANGES; i++) {
         const uint32_t tag = i == 2 ? SHARD_STRICT_TAG : SHARD_RECORD_TAG;
         gap.low[i] = shard_mode_keyspace(tag, 1);
         gap.high[i] = shard_mode_keyspace(tag, last_strict) + 1;
@@ -147,7 +144,7 @@ void catalog__take_removals(struct catalog *self, struct catalog__removals *remo
 // --- Nodes ---
 
 static bool may_go(const struct catalog *self, const struct catalog_node *node) {
-    return self->cluster_version >= CLUSTER_VERSION_DELETION &&
+    return !catalog__legacy_keeps_former_nodes(self) &&
            node->state == CATALOG_NODE_DECOMMISSIONED && !catalog__holds_replicas(self, node->id);
 }
 
@@ -215,16 +212,13 @@ static enum status check_new_name(const struct catalog *catalog, const struct ca
                    "keyspace \"%s\" already exists; restore under another name", self->name);
 }
 
-static bool deletes_under_name(const struct catalog *catalog, const struct catalog_retire *self) {
-    return self->step == CATALOG_RETIRE_DELETE && self->name[0] != '\0' &&
-           catalog->cluster_version >= CLUSTER_VERSION_FENCE;
+static bool deletes_under_name(const struct catalog_retire *self) {
+    return self->step == CATALOG_RETIRE_DELETE && self->name[0] != '\0';
 }
 
 enum status catalog_retire_check(const struct catalog *catalog, const struct catalog_retire *self,
                                  struct err *err) {
-    const enum status st = catalog__check_version(catalog, CLUSTER_VERSION_DELETION,
-                                                  "deleting or restoring a keyspace", err);
-    if (st != STATUS_OK || is_taken(catalog, self)) { return st; }
+    if (is_taken(catalog, self)) { return STATUS_OK; }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(catalog, self->keyspace);
     if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
     const uint64_t version =
@@ -236,7 +230,7 @@ enum status catalog_retire_check(const struct catalog *catalog, const struct cat
     if (self->step == CATALOG_RETIRE_RESTORE && catalog_home_is_removed(held)) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "home %s was removed", held->name);
     }
-    if (deletes_under_name(catalog, self)) {
+    if (deletes_under_name(self)) {
         return catalog__check_base_name(catalog, self->keyspace, self->name, err);
     }
     return self->step == CATALOG_RETIRE_RESTORE ? check_new_name(catalog, self, err) : STATUS_OK;
@@ -291,7 +285,7 @@ enum status catalog__apply_retire(struct catalog *self, const struct catalog_ret
         keyspace.deletion = command->deletion;
         keyspace.deletion.version = self->version;
         keyspace.deletion.kept_ms = 0;
-        if (deletes_under_name(self, command)) {
+        if (deletes_under_name(command)) {
             memcpy(keyspace.name, command->name, sizeof(keyspace.name));
         }
     } else if (command->step == CATALOG_RETIRE_AGE) {

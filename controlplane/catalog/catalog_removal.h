@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // catalog_removal.h - what leaves the catalog: deleted keyspaces, and the records of former
 // nodes.
-// Invariants: all needs cluster version 7; ids are never given twice, so an id that was given and
+// Invariants: ids are never given twice, so an id that was given and
 //             is not held has been removed; a keyspace is erased with all its shards at once, and
 //             only while it is deleted.
 // See:        docs/internals/protocols/recovery.md;

@@ -179,7 +179,7 @@ void catalog_set_encode(struct codec_writer *w, const struct catalog_set *self) 
     put_items(w, self);
 }
 
-static enum status check_bounds(const struct catalog_set *set, struct err *err) {
+enum status catalog_set_check(const struct catalog_set *set, struct err *err) {
     for (uint32_t i = 0; i < set->count; i++) {
         const struct catalog_key_info *info = catalog_key_info(set->items[i].key);
         if (is_within(info, set->items[i].value)) { continue; }
@@ -198,32 +198,14 @@ void catalog__settings_encode(struct codec_writer *w, const struct catalog__sett
 void catalog__settings_decode(struct codec_reader *r, struct catalog__settings *out) {
     out->version = codec_get_varint(r);
     catalog__set_decode(r, &out->given);
-    if (out->version == 0 || check_bounds(&out->given, NULL) != STATUS_OK) { codec_fail(r); }
+    if (out->version == 0 || catalog_set_check(&out->given, NULL) != STATUS_OK) { codec_fail(r); }
 }
 
 // --- SET ----------------------------------------------------------------------------------------
 
-enum status catalog_set_check(const struct catalog *catalog, const struct catalog_set *self,
-                              struct err *err) {
-    enum cluster_version needed = CLUSTER_VERSION_SETTINGS;
-    if (item_of(self, CATALOG_KEY_KEYSPACES_KEEP_MS) != NULL) { needed = CLUSTER_VERSION_DELETION; }
-    if (item_of(self, CATALOG_KEY_AUTH) != NULL) { needed = CLUSTER_VERSION_GRANTS; }
-    if (item_of(self, CATALOG_KEY_RANGES_BUSY_PERCENT) != NULL ||
-        item_of(self, CATALOG_KEY_RANGES_BUSY_MS) != NULL) {
-        needed = CLUSTER_VERSION_SHARD_LOAD;
-    }
-    if (item_of(self, CATALOG_KEY_MERGES) != NULL ||
-        item_of(self, CATALOG_KEY_RANGES_COLD_MS) != NULL) {
-        needed = CLUSTER_VERSION_SHARD_MERGES;
-    }
-    if (item_of(self, CATALOG_KEY_DETOURS) != NULL) { needed = CLUSTER_VERSION_DETOURS; }
-    const enum status st = catalog__check_version(catalog, needed, "this cluster setting", err);
-    return st == STATUS_OK ? check_bounds(self, err) : st;
-}
-
 enum status catalog__apply_set(struct catalog *self, const struct catalog_set *command,
                                struct err *err) {
-    const enum status st = catalog_set_check(self, command, err);
+    const enum status st = catalog_set_check(command, err);
     if (st != STATUS_OK) { return st; }
     struct catalog_set given = {0};
     bool changes = false;

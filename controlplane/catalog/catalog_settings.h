@@ -27,13 +27,13 @@ enum catalog_key {
     CATALOG_KEY_PLACEMENT_BAND_PERCENT,
     CATALOG_KEY_PLACEMENT_REST_MS,
     CATALOG_KEY_PLACEMENT_SETTLE_MS,
-    CATALOG_KEY_KEYSPACES_KEEP_MS,    // from cluster version 7 on
-    CATALOG_KEY_AUTH,                 // from cluster version 9 on
-    CATALOG_KEY_RANGES_BUSY_PERCENT,  // CLUSTER_VERSION_SHARD_LOAD, like the next one
+    CATALOG_KEY_KEYSPACES_KEEP_MS,
+    CATALOG_KEY_AUTH,
+    CATALOG_KEY_RANGES_BUSY_PERCENT,
     CATALOG_KEY_RANGES_BUSY_MS,
-    CATALOG_KEY_MERGES,  // CLUSTER_VERSION_SHARD_MERGES, like the next one
+    CATALOG_KEY_MERGES,
     CATALOG_KEY_RANGES_COLD_MS,
-    CATALOG_KEY_DETOURS,  // CLUSTER_VERSION_DETOURS
+    CATALOG_KEY_DETOURS,
     CATALOG_KEY_COUNT
 };
 
@@ -55,7 +55,7 @@ enum { CATALOG_VALUE_TEXT_SIZE = 24 };
 const char *catalog_key_format(enum catalog_key key, uint64_t value,
                                char out[CATALOG_VALUE_TEXT_SIZE]);
 
-// The command SET, from cluster version 6 on. Its result is the catalog's version afterwards.
+// The command SET. Its result is the catalog's version afterwards.
 struct catalog_set {
     uint32_t count;
     struct catalog_set_item {
@@ -68,6 +68,5 @@ struct catalog_set {
 NODISCARD enum status catalog_set_add(struct catalog_set *self, const char *name, const char *value,
                                       struct err *err);
 void catalog_set_encode(struct codec_writer *w, const struct catalog_set *self);
-// Checks the bounds (INVALID_ARGUMENT) and the cluster's version (FAILED_PRECONDITION).
-NODISCARD enum status catalog_set_check(const struct catalog *catalog,
-                                        const struct catalog_set *self, struct err *err);
+// Checks the bounds (INVALID_ARGUMENT).
+NODISCARD enum status catalog_set_check(const struct catalog_set *set, struct err *err);

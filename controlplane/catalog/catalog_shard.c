@@ -189,9 +189,8 @@ static enum status find_shard(const struct catalog *self, struct shard_id id,
                        (unsigned long long)id.v);
     }
     if (shard_id_equal(id, SHARD_CATALOG)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "shard: the catalogue's replicas are %s",
-                       self->cluster_version < CLUSTER_VERSION_6 ? "fixed"
-                                                                 : "placed automatically");
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "shard: the catalogue's replicas are placed automatically");
     }
     return STATUS_OK;
 }
@@ -325,7 +324,7 @@ static enum status cancel(struct catalog *self, const struct shard_descriptor *s
     if (shard->merge != SHARD_MERGE_PLANNED) { return cancel_move(self, shard, err); }
     const struct shard_id id = shard->id;
     const uint64_t before = self->version;
-    if (self->cluster_version < CLUSTER_VERSION_ORPHANS || !only_drops_learners(shard)) {
+    if (catalog__legacy_keeps_stray_learners(self) || !only_drops_learners(shard)) {
         (void)cancel_move(self, shard, NULL);
     }
     self->version = before;  // both changes get one version
@@ -413,7 +412,7 @@ static bool wants_learner(const struct shard_descriptor *shard, struct node_id n
 void catalog__drop_stray_learners(const struct catalog *self, const struct shard_descriptor *before,
                                   struct shard_descriptor *changed) {
     ASSERT(changed->target_count == 0);
-    if (self->cluster_version < CLUSTER_VERSION_ORPHANS) { return; }
+    if (catalog__legacy_keeps_stray_learners(self)) { return; }
     struct catalog_place_shard back = {.shard = changed->id};
     for (uint32_t i = 0; i < changed->replica_count; i++) {
         if (changed->replicas[i].role != SHARD_VOTER) { continue; }
@@ -440,8 +439,7 @@ enum status catalog__apply_report(struct catalog *self, const struct catalog_rep
                                   struct err *err) {
     const struct shard_descriptor *shard = NULL;
     enum status st = find_shard(self, command->shard, &shard, err);
-    const bool own_group = shard != NULL && self->cluster_version >= CLUSTER_VERSION_6;
-    if (st != STATUS_OK && !own_group) { return st; }
+    if (shard == NULL) { return st; }  // the group of the catalog reports too
     struct shard_recovery order;
     if (shard_recovery_is_pending(shard, &order) && command->config_epoch < order.epoch) {
         return err_set(err, STATUS_FAILED_PRECONDITION,

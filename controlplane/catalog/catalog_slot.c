@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A slot is the node's id plus a shift, modulo 64. The shift is zero unless two ids collide, so
-// most clusters store nothing, and an upgrade changes no node.
+// most clusters store nothing.
 #include "controlplane/catalog/catalog_slot.h"
 
 #include "controlplane/catalog/catalog_internal.h"
@@ -15,7 +15,7 @@ static uint32_t slot_of(const struct catalog_node *node) {
 
 bool catalog_node_slot(const struct catalog *self, struct node_id id, uint32_t *out_slot) {
     const struct catalog_node *node = catalog_node(self, id);
-    if (self->cluster_version < CLUSTER_VERSION_RECORDS || node == NULL ||
+    if (self->cluster_version < CLUSTER_VERSION_MIN || node == NULL ||
         node->state == CATALOG_NODE_DECOMMISSIONED) {
         return false;
     }
@@ -24,7 +24,6 @@ bool catalog_node_slot(const struct catalog *self, struct node_id id, uint32_t *
 }
 
 void catalog__assign_slot(const struct catalog *self, struct catalog_node *node) {
-    if (self->cluster_version < CLUSTER_VERSION_RECORDS) { return; }
     uint64_t taken = 0;
     for (uint32_t i = 0; i < self->node_count; i++) {
         const struct catalog_node *other = &self->nodes[i];

@@ -9,5 +9,5 @@
 
 enum { CATALOG_SLOT_COUNT = 64 };
 
-// Returns false below CLUSTER_VERSION_RECORDS, and for an unknown or decommissioned node.
+// Returns false below CLUSTER_VERSION_MIN, and for an unknown or decommissioned node.
 bool catalog_node_slot(const struct catalog *self, struct node_id id, uint32_t *out_slot);

@@ -23,12 +23,11 @@ bool catalog_node_departs(const struct catalog_node *node) {
     return departs(node->state);
 }
 
-enum status catalog__check_version(const struct catalog *self, enum cluster_version version,
-                                   const char *feature, struct err *err) {
-    if (self->cluster_version >= (uint32_t)version) { return STATUS_OK; }
+enum status catalog__check_version(const struct catalog *self, uint32_t version,
+                                   const char *subject, struct err *err) {
+    if (self->cluster_version >= version) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "%s requires cluster version %d: run `lightcone cluster upgrade`", feature,
-                   version);
+                   "%s cluster version %u: run `lightcone cluster upgrade`", subject, version);
 }
 
 void catalog_set_state_encode(struct codec_writer *w, const struct catalog_set_state *self) {
@@ -104,8 +103,7 @@ static const struct catalog_state_item *item_of(const struct catalog_set_state *
 
 enum status catalog_set_state_check(const struct catalog *catalog,
                                     const struct catalog_set_state *self, struct err *err) {
-    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_PLACEMENT,
-                                            "draining or decommissioning a node", err);
+    enum status st = STATUS_OK;
     for (uint32_t i = 0; i < self->count && st == STATUS_OK; i++) {
         const struct catalog_state_item *item = &self->items[i];
         st = item_of(self, item->node) == item

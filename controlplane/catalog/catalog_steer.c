@@ -25,11 +25,7 @@ struct catalog_steer *catalog__steer_decode(struct codec_reader *r) {
     return out;
 }
 
-enum status catalog__apply_steer(struct catalog *self, const struct catalog_steer *command,
-                                 struct err *err) {
-    const enum status st =
-        catalog__check_version(self, CLUSTER_VERSION_PLACEMENT, "automatic placement", err);
-    if (st != STATUS_OK) { return st; }
+void catalog__apply_steer(struct catalog *self, const struct catalog_steer *command) {
     const uint64_t before = self->version;
     bool changed = false;
     for (uint32_t i = 0; i < command->count; i++) {
@@ -44,5 +40,4 @@ enum status catalog__apply_steer(struct catalog *self, const struct catalog_stee
         changed = changed || self->version != before;
     }
     self->version = before + changed;
-    return STATUS_OK;
 }

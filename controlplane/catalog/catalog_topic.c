@@ -43,12 +43,7 @@ void catalog__create_topic_decode(struct codec_reader *r, struct catalog_create_
     out->name = codec_get_slice(r, CATALOG_NAME_SIZE_MAX);
 }
 
-enum status catalog_create_topic_check(const struct catalog *catalog,
-                                       const struct catalog_create_topic *self, struct err *err) {
-    if (catalog->cluster_version < CLUSTER_VERSION_3) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "topics require cluster version 3: run `lightcone cluster upgrade`");
-    }
+enum status catalog_create_topic_check(const struct catalog_create_topic *self, struct err *err) {
     return catalog__check_name(self->name, err);
 }
 
@@ -77,7 +72,7 @@ enum status catalog__check_topic_room(const struct catalog *self, uint32_t added
 enum status catalog__apply_create_topic(struct catalog *self,
                                         const struct catalog_create_topic *command,
                                         struct err *err) {
-    enum status st = catalog_create_topic_check(self, command, err);
+    enum status st = catalog_create_topic_check(command, err);
     if (st != STATUS_OK) { return st; }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(self, command->keyspace);
     if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
@@ -135,15 +130,6 @@ void catalog__alter_topic_decode(struct codec_reader *r, struct catalog_alter_to
 
 enum status catalog_alter_topic_check(const struct catalog *catalog,
                                       const struct catalog_alter_topic *self, struct err *err) {
-    if (catalog->cluster_version < CLUSTER_VERSION_4) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "topic settings require cluster version 4: run `lightcone cluster upgrade`");
-    }
-    if (self->settings.deliveries_max != 0 && catalog->cluster_version < CLUSTER_VERSION_RETRIES) {
-        return err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "deliveries_max requires cluster version 11: run `lightcone cluster upgrade`");
-    }
     if (!has_topic(catalog_keyspace_by_id(catalog, self->keyspace), self->topic)) {
         return err_set(err, STATUS_NOT_FOUND, "no such topic");
     }
@@ -207,11 +193,6 @@ void catalog__delete_topic_decode(struct codec_reader *r, struct catalog_delete_
 
 enum status catalog_delete_topic_check(const struct catalog *catalog,
                                        const struct catalog_delete_topic *self, struct err *err) {
-    if (catalog->cluster_version < CLUSTER_VERSION_TOPIC_DELETION) {
-        return err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "deleting a topic requires cluster version 11: run `lightcone cluster upgrade`");
-    }
     const struct catalog_keyspace *keyspace = catalog_keyspace_by_id(catalog, self->keyspace);
     if (!has_topic(keyspace, self->topic) && !catalog_topic_is_deleted(keyspace, self->topic)) {
         return err_set(err, STATUS_NOT_FOUND, "no such topic");

@@ -339,7 +339,7 @@ static void encode_rebuild(struct codec_writer *w) {
                                      .split_off = true};
     struct shard_map *kept = shard_map_create();
     catalog_rebuild_keep(kept, &shard, &order.recovery);
-    catalog_rebuild_encode(w, &order, kept);
+    kit_encode_rebuild(w, &order, kept);
     shard_map_destroy(kept);
     shard_descriptor_deinit(&shard);
 }

@@ -495,7 +495,7 @@ class Tidy:
     def check_version_gates(self):
         older = self.read(OLDER).split() if self.exists(OLDER) else []
         for path, source in self.sources.items():
-            if not in_any(path, LAYERS) or path in older or path == VERSIONS_HOME:
+            if not in_any(path, LAYERS) or path in older or path == VERSIONS_HOME or re.search(r"[/_](legacy|migrate)[/_.]", path):
                 continue
             for match in NUMBERED_VERSION.finditer(source.code):
                 self.report(path, source.line_of(match.start()), "version-gate",

@@ -625,6 +625,7 @@ lightcone_cc_test(
         "//controlplane/catalog",
         "//dataplane/obs",
         "//dataplane/replica",
+        "//tests/unit/controlplane/catalog:catalog_kit",
     ],
 )
 

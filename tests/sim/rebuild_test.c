@@ -11,6 +11,7 @@
 #include "dataplane/replica/replica_room.h"
 #include "tests/lib/test.h"
 #include "tests/sim/fleet_recovery.h"
+#include "tests/unit/controlplane/catalog/catalog_kit.h"
 
 #include <stddef.h>
 #include <stdint.h>
@@ -369,7 +370,7 @@ TEST(test_rebuild_leaves_no_gap_between_shards) {
     left.epoch++;
     catalog_rebuild_keep(kept, &left, &plan.plan.order.recovery);
     struct codec_writer w = fleet_writer(fleet);
-    catalog_rebuild_encode(&w, &plan.plan.order, kept);
+    kit_encode_rebuild(&w, &plan.plan.order, kept);
     for (size_t size = 0; size < fleet->payload.size; size++) {
         assert_int_equal(
             catalog_apply(catalog, slice_make(fleet->payload.data, size), &fleet->answer),

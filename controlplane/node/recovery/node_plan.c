@@ -3,6 +3,7 @@
 // ranges alike (node_recovery.h). The recovery of the cluster also chooses a catalog, and takes all
 // ranges.
 #include "controlplane/catalog/catalog_homes.h"
+#include "controlplane/catalog/catalog_legacy.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
@@ -253,13 +254,7 @@ static enum status check_nodes(const struct node_plan *self, struct err *err) {
         return REFUSE("the most recent catalog does not list node %u: stop it, and try again",
                       self->answered.nodes[i].v);
     }
-    // Before that version, a member of the catalog cannot learn that it is one no longer.
-    if (self->answered.count > 1 && catalog_cluster_version(catalog) < CLUSTER_VERSION_PLACEMENT) {
-        return REFUSE("below cluster version %d, only one node can be kept: save the others' data "
-                      "with `kv export --rescue`, stop them, and add them to --gone",
-                      CLUSTER_VERSION_PLACEMENT);
-    }
-    return STATUS_OK;
+    return catalog_legacy_check_survivors(catalog, self->answered.count, err);
 }
 
 static enum status check_catalog(struct node_plan *self, struct err *err) {

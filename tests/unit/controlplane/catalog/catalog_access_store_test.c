@@ -28,7 +28,7 @@ static void halt(struct member *self) {
 static void boot(struct member *self) {
     halt(self);
     self->catalog = catalog_create();
-    catalog_bootstrap(self->catalog, &(struct node_id){1}, 1, CLUSTER_VERSION_JOBS);
+    catalog_bootstrap(self->catalog, &(struct node_id){1}, 1, CLUSTER_VERSION_MIN);
     const struct catalog_machine_config config = {.catalog = self->catalog, .engine = self->engine};
     assert_int_equal(catalog_machine_create(&config, &self->machine, NULL), STATUS_OK);
     self->port = catalog_machine_port(self->machine);

@@ -45,7 +45,7 @@ static void begin(uint32_t version) {
 static int setup(void **state) {
     (void)state;
     buf_init(&bytes, 1 << 24);
-    begin(CLUSTER_VERSION_9);
+    begin(CLUSTER_VERSION_MIN);
     return 0;
 }
 
@@ -322,7 +322,7 @@ static enum status register_as(const char *certificate) {
 }
 
 TEST(test_version_8_takes_none_of_it) {
-    begin(CLUSTER_VERSION_8);
+    begin(8);
     const uint64_t digest = catalog_digest(catalog);
     for (uint32_t step = 0; step < CATALOG_ACCESS_STEP_COUNT; step++) {
         assert_int_equal(send(change((enum catalog_access_step)step, "app", 0)),
@@ -331,7 +331,7 @@ TEST(test_version_8_takes_none_of_it) {
     assert_int_equal(set_auth("log"), STATUS_FAILED_PRECONDITION);
     assert_int_equal(register_as("n1"), STATUS_FAILED_PRECONDITION);
     assert_int_equal(catalog_digest(catalog), digest);
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_9, 1).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, 9, 1).status, STATUS_OK);
     assert_int_equal(add("app", 1), STATUS_OK);
 }
 
@@ -453,9 +453,9 @@ TEST(test_a_cutoff_spares_only_its_own_key_within_its_second) {
 }
 
 TEST(test_a_full_list_of_revocations_has_room_for_root) {
-    begin(CLUSTER_VERSION_11);
+    begin(11);
     assert_int_equal(revoke_as("user/ann", 0, 100), STATUS_FAILED_PRECONDITION);
-    begin(CLUSTER_VERSION_REVOCATION);
+    begin(CLUSTER_VERSION_MIN);
     assert_int_equal(revoke_as("user/ann", 0, 100), STATUS_OK);
     for (uint32_t i = 1; i < CATALOG_REVOCATIONS_MAX; i++) {
         assert_int_equal(revoke_as(CATALOG_ROOT_SUBJECT, i, 0), STATUS_OK);

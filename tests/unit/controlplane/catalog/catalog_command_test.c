@@ -334,17 +334,17 @@ static void test_catalog_raise_version_needs_every_node(void **state) {
     (void)state;
     struct catalog *catalog = kit_cluster(3);
     const uint64_t digest = catalog_digest(catalog);
-    const struct kit_answer refused = kit_raise(catalog, CLUSTER_VERSION_2, 2);
+    const struct kit_answer refused = kit_raise(catalog, 2, 2);
     assert_int_equal(refused.status, STATUS_FAILED_PRECONDITION);
     assert_non_null(strstr(refused.detail, "node 3"));
     assert_int_equal(catalog_digest(catalog), digest);
     const uint64_t version = catalog_version(catalog);
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_2, 4).status, STATUS_OK);
-    assert_int_equal(catalog_cluster_version(catalog), CLUSTER_VERSION_2);
+    assert_int_equal(kit_raise(catalog, 2, 4).status, STATUS_OK);
+    assert_int_equal(catalog_cluster_version(catalog), 2);
     assert_int_equal(catalog_version(catalog), version + 1);
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_2, 0).status, STATUS_OK);
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_1, 3).status, STATUS_OK);
-    assert_int_equal(catalog_cluster_version(catalog), CLUSTER_VERSION_2);
+    assert_int_equal(kit_raise(catalog, 2, 0).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, 1, 3).status, STATUS_OK);
+    assert_int_equal(catalog_cluster_version(catalog), 2);
     assert_int_equal(catalog_version(catalog), version + 1);
     catalog_destroy(catalog);
 }

@@ -69,7 +69,7 @@ static void test_catalog_delta_since_holds_only_changes(void **state) {
     catalog_destroy(leader);
 }
 
-// Goal: with a delta lost, later objects are taken, the version is not; asking again heals it.
+// Goal: with a delta lost, a later one is skipped; asking again heals it.
 static void test_catalog_delta_gap_does_not_advance_the_version(void **state) {
     (void)state;
     mark_reset_all();
@@ -81,7 +81,7 @@ static void test_catalog_delta_gap_does_not_advance_the_version(void **state) {
     create(leader, "seen", 1);
     follow(follower, leader, before);
     assert_int_equal(mark_count("catalog.delta.gap"), 1);
-    assert_non_null(catalog_keyspace_by_name(follower, slice_from_string("seen")));
+    assert_null(catalog_keyspace_by_name(follower, slice_from_string("seen")));
     assert_null(catalog_keyspace_by_name(follower, slice_from_string("lost")));
     assert_int_equal(catalog_version(follower), 3);
     follow(follower, leader, catalog_version(follower));
@@ -126,18 +126,23 @@ static void test_catalog_delta_keeps_leader_hints(void **state) {
     catalog_destroy(follower);
 }
 
-// Goal: the cluster's version travels once it is above 1; a delta of a cluster at version 1 has the
-// format that the first release reads.
+// Goal: the cluster's version travels, and a delta of the first release, which names none, is at 1.
 static void test_catalog_delta_carries_the_cluster_version(void **state) {
     (void)state;
-    for (uint32_t version = CLUSTER_VERSION_1; version <= CLUSTER_VERSION_2; version++) {
+    for (uint32_t version = 1; version <= 2; version++) {
         struct catalog *leader = catalog_create();
         struct catalog *follower = catalog_create();
         struct buf delta;
         catalog_bootstrap(leader, (struct node_id[]){{1}, {2}, {3}}, 3, version);
         encode(leader, 0, &delta);
-        assert_int_equal(delta.data[0], version);
-        assert_int_equal(catalog_cluster_version(follower), CLUSTER_VERSION_1);
+        if (version == 1) {
+            enum { VERSION_OFFSET = 19 };
+            delta.data[0] = 1;
+            delta.size -= sizeof(version);
+            memmove(delta.data + VERSION_OFFSET, delta.data + VERSION_OFFSET + sizeof(version),
+                    delta.size - VERSION_OFFSET);
+        }
+        assert_int_equal(catalog_cluster_version(follower), 1);
         assert_int_equal(catalog_apply_delta(follower, buf_slice(&delta)), STATUS_OK);
         assert_int_equal(catalog_cluster_version(follower), version);
         assert_int_equal(catalog_digest(follower), catalog_digest(leader));

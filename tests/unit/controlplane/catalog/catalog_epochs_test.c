@@ -53,7 +53,7 @@ static void send_delta(const struct catalog *from, struct catalog *to) {
 }
 
 TEST(test_a_copy_is_behind_until_it_forks) {
-    struct catalog *catalog = founded(CLUSTER_VERSION_EPOCHS);
+    struct catalog *catalog = founded(CLUSTER_VERSION_MIN);
     const uint64_t shared = add(catalog, (struct catalog_add_epoch){1, 1000, 0});
     struct catalog *copy = catalog_copy(catalog);
     const uint64_t undone[] = {add(catalog, (struct catalog_add_epoch){2, 2000, 0}),
@@ -71,7 +71,7 @@ TEST(test_a_copy_is_behind_until_it_forks) {
 }
 
 TEST(test_histories_differ_also_with_a_clock_that_is_behind) {
-    struct catalog *catalog = founded(CLUSTER_VERSION_EPOCHS);
+    struct catalog *catalog = founded(CLUSTER_VERSION_MIN);
     const uint64_t first = add(catalog, (struct catalog_add_epoch){1, 9000, UINT32_MAX});
     struct catalog *copy = catalog_copy(catalog);
     const uint64_t second = add(catalog, (struct catalog_add_epoch){2, 5, 0});
@@ -84,12 +84,12 @@ TEST(test_histories_differ_also_with_a_clock_that_is_behind) {
 }
 
 TEST(test_a_retry_and_an_older_cluster_change_nothing) {
-    struct catalog *catalog = founded(CLUSTER_VERSION_EPOCHS - 1);
+    struct catalog *catalog = founded(12);
     uint64_t digest = catalog_digest(catalog);
     assert_int_equal(try_add(catalog, (struct catalog_add_epoch){1, 1000, 0}),
                      STATUS_FAILED_PRECONDITION);
     assert_int_equal(catalog_digest(catalog), digest);
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_EPOCHS, 1).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_MIN, 1).status, STATUS_OK);
     assert_int_not_equal(add(catalog, (struct catalog_add_epoch){1, 1000, 0}), 0);
     digest = catalog_digest(catalog);
     (void)add(catalog, (struct catalog_add_epoch){1, 2000, 0});
@@ -98,7 +98,7 @@ TEST(test_a_retry_and_an_older_cluster_change_nothing) {
 }
 
 TEST(test_a_forgotten_epoch_is_not_refused) {
-    struct catalog *catalog = founded(CLUSTER_VERSION_EPOCHS);
+    struct catalog *catalog = founded(CLUSTER_VERSION_MIN);
     struct catalog *follower = catalog_create();
     const uint64_t first = add(catalog, (struct catalog_add_epoch){1, 1000, 0});
     for (uint64_t term = 2; term <= CATALOG_EPOCHS_MAX + 1; term++) {
@@ -114,7 +114,7 @@ TEST(test_a_forgotten_epoch_is_not_refused) {
 }
 
 TEST(test_an_unsafe_recovery_accepts_the_epochs_that_it_lost) {
-    struct catalog *catalog = founded(CLUSTER_VERSION_EPOCHS);
+    struct catalog *catalog = founded(CLUSTER_VERSION_MIN);
     (void)add(catalog, (struct catalog_add_epoch){1, 1000, 0});
     struct catalog *survivor = catalog_copy(catalog);
     const uint64_t lost = add(catalog, (struct catalog_add_epoch){2, 2000, 0});
@@ -138,7 +138,7 @@ static struct catalog_machine *boot(struct catalog *catalog, struct engine *engi
 
 TEST(test_a_replica_stores_its_epochs_and_hears_of_later_ones) {
     struct engine *engine = sim_engine_create(&(struct sim_engine_options){0, false});
-    struct catalog *leader = founded(CLUSTER_VERSION_EPOCHS);
+    struct catalog *leader = founded(CLUSTER_VERSION_MIN);
     struct catalog_machine *machine = boot(leader, engine);
     const struct state_machine *port = catalog_machine_port(machine);
     struct buf command = command_of((struct catalog_add_epoch){1, 1000, 0});

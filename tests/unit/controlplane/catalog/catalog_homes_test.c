@@ -94,7 +94,7 @@ static int setup(void **state) {
     catalog = catalog_create();
     follower = catalog_create();
     absent = catalog_create();
-    catalog_bootstrap(catalog, &(struct node_id){1}, 1, CLUSTER_VERSION_HOMES);
+    catalog_bootstrap(catalog, &(struct node_id){1}, 1, 11);
     for (uint32_t i = 0; i < sizeof(regions) / sizeof(regions[0]); i++) {
         struct catalog_register_node node = kit_node(i == 0, i + 1);
         (void)snprintf(node.node.region, sizeof(node.node.region), "%s", regions[i]);
@@ -294,10 +294,10 @@ static const struct shard_recovery RECOVERY = {{1}, 1,     SHARD_RECOVERY_LEAP +
 TEST(test_a_recovered_home_stays_alone) {
     const struct catalog_recover order = {
         {CATALOG_FIRST_DATA_SHARD}, 1, 1, {2, {{2}, {3}}}, RECOVERY};
-    catalog_recover_encode(fresh(), &order);
+    kit_encode_recover(fresh(), &order);
     assert_int_equal(apply(), STATUS_FAILED_PRECONDITION);
     assert_int_equal(set_homes("eu"), STATUS_OK);
-    catalog_recover_encode(fresh(), &order);
+    kit_encode_recover(fresh(), &order);
     assert_int_equal(apply(), STATUS_OK);
     assert_int_equal(set_homes("eu,us"), STATUS_FAILED_PRECONDITION);
 }
@@ -305,7 +305,7 @@ TEST(test_a_recovered_home_stays_alone) {
 TEST(test_a_rebuild_detaches_all_homes) {
     struct shard_map *kept = shard_map_create();
     catalog_rebuild_keep(kept, catalog_shard_at(catalog, 1), &RECOVERY);
-    catalog_rebuild_encode(fresh(), &(struct catalog_rebuild){1, 1000, .recovery = RECOVERY}, kept);
+    kit_encode_rebuild(fresh(), &(struct catalog_rebuild){1, 1000, .recovery = RECOVERY}, kept);
     shard_map_destroy(kept);
     assert_int_equal(apply(), STATUS_OK);
     assert_int_equal(catalog_homes(follower, EU).count, 1);
@@ -314,7 +314,7 @@ TEST(test_a_rebuild_detaches_all_homes) {
     assert_int_equal(create("next", "eu"), STATUS_OK);
 }
 
-// --- From CLUSTER_VERSION_HOME_STATES on
+// --- With home states
 
 static enum status change(struct catalog_set_homes command) {
     command.keyspace = EU;
@@ -325,7 +325,7 @@ static enum status change(struct catalog_set_homes command) {
 #define CHANGE(...) change((struct catalog_set_homes){.regions = __VA_ARGS__})
 
 static void upgrade(void) {
-    struct catalog_raise_version command = {.cluster_version = CLUSTER_VERSION_HOME_STATES};
+    struct catalog_raise_version command = {.cluster_version = CLUSTER_VERSION_MIN};
     for (; command.node_count < catalog_node_count(catalog); command.node_count++) {
         command.nodes[command.node_count] = catalog_node_at(catalog, command.node_count)->id;
     }

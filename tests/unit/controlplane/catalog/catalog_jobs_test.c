@@ -35,9 +35,9 @@ static void catch_up(struct catalog *copy, const struct catalog *catalog) {
 
 TEST(test_jobs_are_gated_and_bounded) {
     struct catalog *catalog = kit_cluster(1);
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_12, 1).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, 12, 1).status, STATUS_OK);
     assert_int_equal(change(catalog, CATALOG_JOB_CREATE, "a", 0), STATUS_FAILED_PRECONDITION);
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_JOBS, 1).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_MIN, 1).status, STATUS_OK);
     assert_int_equal(change(catalog, CATALOG_JOB_CREATE, "A b", 0), STATUS_INVALID_ARGUMENT);
     assert_int_equal(change(catalog, CATALOG_JOB_STEP_COUNT, "a", 0), STATUS_INVALID_ARGUMENT);
     for (uint32_t i = 0; i < CATALOG_JOBS_MAX; i++) {
@@ -54,7 +54,7 @@ TEST(test_jobs_are_gated_and_bounded) {
 TEST(test_jobs_change_by_id_and_follow_deltas) {
     struct catalog *catalog = kit_cluster(1);
     struct catalog *copy = catalog_create();
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_JOBS, 1).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_MIN, 1).status, STATUS_OK);
     assert_int_equal(change(catalog, CATALOG_JOB_CREATE, "a", 0), STATUS_OK);
     assert_int_equal(change(catalog, CATALOG_JOB_CREATE, "b", 0), STATUS_OK);
     const uint64_t id = catalog_job(catalog, "a")->id;
@@ -100,7 +100,7 @@ static uint32_t binding_in(struct catalog *copy, const struct catalog *catalog, 
 TEST(test_jobs_are_bound_at_the_upgrade_and_move_only_on_a_swap) {
     struct catalog *catalog = kit_cluster(3);
     struct catalog *copy = catalog_create();
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_JOBS, 3).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_MIN, 3).status, STATUS_OK);
     const uint32_t first = create_keyspace(catalog, "k");
     assert_int_equal(change(catalog, CATALOG_JOB_CREATE, "a", 0), STATUS_OK);
     assert_int_equal(binding_in(copy, catalog, "a"), 0);

@@ -26,7 +26,7 @@ static struct catalog *cluster_at(uint32_t version) {
 // Creates the keyspace. The masks have one hex digit per node, with node 1 on the left.
 static void assert_placed(const struct catalog_create_keyspace *command, uint32_t holders,
                           uint32_t leaders) {
-    struct catalog *catalog = cluster_at(CLUSTER_VERSION_PLACED_CREATION);
+    struct catalog *catalog = cluster_at(CLUSTER_VERSION_MIN);
     assert_int_equal(kit_create(catalog, command).status, STATUS_OK);
     uint32_t holding = 0;
     uint32_t leading = 0;
@@ -71,8 +71,7 @@ TEST(test_leaving_nodes_give_a_new_shard_its_quorum) {
         uint32_t version;
         uint32_t unfit_count;
         uint32_t leaving_voters;
-    } cases[] = {
-        {CLUSTER_VERSION_12, 2, 1}, {CLUSTER_VERSION_12, 1, 0}, {CLUSTER_VERSION_11, 2, 0}};
+    } cases[] = {{12, 2, 1}, {12, 1, 0}, {11, 2, 0}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct catalog *catalog = cluster_at(cases[i].version);
         struct buf order;
@@ -104,10 +103,10 @@ TEST(test_a_refused_creation_changes_nothing) {
         uint32_t version;
         struct catalog_create_keyspace command;
     } cases[] = {
-        {CLUSTER_VERSION_10, {"t", 0, 1, .policy = {.voters = 3}}},
-        {CLUSTER_VERSION_10, {"t", 0, 1, .unfit_count = 1, .unfit = {{1}}}},
-        {CLUSTER_VERSION_11, {"t", 0, 1, .policy = {.voters = 3, .allowed = "nowhere"}}},
-        {CLUSTER_VERSION_11, {"t", 3, 1, .policy = {.voters = 3, .allowed = "a,b"}}},
+        {10, {"t", 0, 1, .policy = {.voters = 3}}},
+        {10, {"t", 0, 1, .unfit_count = 1, .unfit = {{1}}}},
+        {11, {"t", 0, 1, .policy = {.voters = 3, .allowed = "nowhere"}}},
+        {11, {"t", 3, 1, .policy = {.voters = 3, .allowed = "a,b"}}},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct catalog *catalog = cluster_at(cases[i].version);

@@ -46,6 +46,22 @@ void kit_encode_keyspace(const struct catalog_create_keyspace *command, struct b
     ASSERT(w.status == STATUS_OK);
 }
 
+void kit_encode_recover(struct codec_writer *w, const struct catalog_recover *command) {
+    codec_put_u8(w, CATALOG_RECOVER_SHARD);
+    codec_put_varint(w, command->shard.v);
+    codec_put_varint(w, command->epoch);
+    codec_put_varint(w, command->config_epoch);
+    catalog_gone_encode(w, &command->gone);
+    shard_recovery_encode(w, &command->recovery);
+}
+
+void kit_encode_rebuild(struct codec_writer *w, const struct catalog_rebuild *order,
+                        const struct shard_map *kept) {
+    codec_put_u8(w, CATALOG_REBUILD);
+    shard_map_encode_delta(kept, 0, w);
+    catalog_rebuild_put(w, order);
+}
+
 struct kit_answer kit_apply(struct catalog *catalog, struct slice command) {
     struct buf result;
     buf_init(&result, KIT_RESULT_SIZE_MAX);

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog.h"
+#include "controlplane/catalog/catalog_legacy.h"
 
 struct kit_answer {
     enum status status;
@@ -22,6 +23,11 @@ struct catalog_create_keyspace kit_keyspace(const char *name, uint32_t shard_cou
 // Encoded commands; *out is initialised here.
 void kit_encode_node(const struct catalog_register_node *command, struct buf *out);
 void kit_encode_keyspace(const struct catalog_create_keyspace *command, struct buf *out);
+
+// RECOVER_SHARD and REBUILD, as earlier releases wrote them.
+void kit_encode_recover(struct codec_writer *w, const struct catalog_recover *command);
+void kit_encode_rebuild(struct codec_writer *w, const struct catalog_rebuild *order,
+                        const struct shard_map *kept);
 
 struct kit_answer kit_apply(struct catalog *catalog, struct slice command);
 struct kit_answer kit_register(struct catalog *catalog,

@@ -28,7 +28,7 @@ static void restart(void) {
     catalog_machine_destroy(machine);
     catalog_destroy(catalog);
     catalog = catalog_create();
-    catalog_bootstrap(catalog, &(struct node_id){1}, 1, CLUSTER_VERSION_SHARD_MERGES);
+    catalog_bootstrap(catalog, &(struct node_id){1}, 1, CLUSTER_VERSION_MIN);
     const struct catalog_machine_config config = {.catalog = catalog, .engine = engine};
     OK(catalog_machine_create(&config, &machine, NULL));
     port = catalog_machine_port(machine);
@@ -169,10 +169,10 @@ TEST(test_merges_need_their_cluster_version) {
     struct catalog *old = kit_cluster(1);
     const struct catalog_create_keyspace keyspace = kit_keyspace("some", 2);
     OK(kit_create(old, &keyspace).status);
-    OK(kit_raise(old, CLUSTER_VERSION_SHARD_MERGES - 1, 1).status);
+    OK(kit_raise(old, 10, 1).status);
     catalog_plan_merge_encode(writer(), ID(17), 1);
     REFUSED(kit_apply(old, buf_slice(&bytes)).status);
-    OK(kit_raise(old, CLUSTER_VERSION_SHARD_MERGES, 1).status);
+    OK(kit_raise(old, 11, 1).status);
     OK(kit_apply(old, buf_slice(&bytes)).status);
     catalog_destroy(old);
 }
@@ -244,9 +244,9 @@ TEST(test_neighbors_ignore_a_routing_map_that_is_ahead) {
 
 TEST(test_a_merged_shard_inherits_the_recovery_time) {
     struct shard_recovery recovery = {{1}, 1, 100, .since = {77}};
-    catalog_recover_encode(writer(),
-                           &(struct catalog_recover){
-                               .shard = {17}, .epoch = 1, .config_epoch = 1, .recovery = recovery});
+    kit_encode_recover(writer(),
+                       &(struct catalog_recover){
+                           .shard = {17}, .epoch = 1, .config_epoch = 1, .recovery = recovery});
     OK(apply());
     REFUSED(plan(17, 1));
     struct shard_descriptor hint = *shard(16);

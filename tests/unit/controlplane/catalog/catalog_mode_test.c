@@ -42,7 +42,7 @@ static int setup(void **state) {
     catalog = catalog_create();
     follower = catalog_create();
     buf_init(&encoded, 1 << 20);
-    catalog_bootstrap(catalog, &(struct node_id){1}, 1, CLUSTER_VERSION_11);
+    catalog_bootstrap(catalog, &(struct node_id){1}, 1, 11);
     return join(1) != STATUS_OK;
 }
 
@@ -58,7 +58,7 @@ static int teardown(void **state) {
 TEST_FIXTURE(setup, teardown);
 
 static void upgrade(void) {
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_12, catalog_node_next(catalog) - 1).status,
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_MIN, catalog_node_next(catalog) - 1).status,
                      STATUS_OK);
 }
 
@@ -200,7 +200,7 @@ TEST(test_a_node_takes_a_free_slot_and_keeps_it) {
         .first_new_node = 128 + 9,
         .recovery = {.survivor = {65}, .incarnation = 1, .epoch = UINT64_C(1) << 40}};
     struct shard_map *kept = shard_map_create();
-    assert_int_equal(APPLY(catalog_rebuild_encode, &order, kept), STATUS_OK);
+    assert_int_equal(APPLY(kit_encode_rebuild, &order, kept), STATUS_OK);
     shard_map_destroy(kept);
     assert_int_equal(join(order.first_new_node), STATUS_OK);
     assert_int_equal(slot_of(1), UINT32_MAX);
@@ -214,6 +214,22 @@ TEST(test_an_upgrade_separates_the_slots) {
     assert_int_equal(catalog_node(catalog, (struct node_id){65})->slot_shift, 0);
     upgrade();
     assert_all_slots_used();
+}
+
+TEST(test_a_rebuild_upgrades_and_separates_the_slots) {
+    replace_node_9_of_64();
+    const struct catalog_rebuild order = {
+        .token = 1,
+        .first_new_node = 1000,
+        .recovery = {.survivor = {65}, .incarnation = 1, .epoch = UINT64_C(1) << 40},
+        .kept = {2, {{1}, {65}}}};
+    struct catalog *next = catalog_copy(catalog);
+    catalog_begin_generation(next, &order, SHARD_CATALOG);
+    assert_int_equal(APPLY(catalog_replace_encode, next), STATUS_OK);
+    catalog_destroy(next);
+    assert_int_equal(catalog_cluster_version(catalog), CLUSTER_VERSION_MIN);
+    assert_in_range(slot_of(1), 0, CATALOG_SLOT_COUNT - 1);
+    assert_int_not_equal(slot_of(1), slot_of(65));
 }
 
 TEST(test_service_addresses_follow_the_registration) {

@@ -14,7 +14,7 @@ static int setup(void **state) {
     (void)state;
     catalog = catalog_create();
     buf_init(&encoded, MIB);
-    catalog_bootstrap(catalog, &(struct node_id){1}, 1, CLUSTER_VERSION_11);
+    catalog_bootstrap(catalog, &(struct node_id){1}, 1, 11);
     struct catalog_register_node node = kit_node(1, 1);
     return kit_register(catalog, &node).status != STATUS_OK;
 }
@@ -29,7 +29,7 @@ static int teardown(void **state) {
 TEST_FIXTURE(setup, teardown);
 
 static void upgrade(void) {
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_12, 1).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, 12, 1).status, STATUS_OK);
 }
 
 static struct kit_answer create(const char *name, struct shard_options options) {

@@ -58,7 +58,7 @@ static enum status report(uint64_t right, struct slice key, uint64_t epoch) {
 
 static void begin_with_ids(void) {
     assert_int_equal(take_id().status, STATUS_FAILED_PRECONDITION);
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_6, 3).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_MIN, 3).status, STATUS_OK);
     assert_int_equal(take_id().id, 18);
     assert_int_equal(take_id().id, 19);
 }
@@ -86,16 +86,8 @@ TEST(test_reports_count_once_and_in_their_order) {
 TEST(test_a_copy_knows_the_first_ranges) {
     begin_with_ids();
     assert_int_equal(report(18, KEY("\xc0"), 2), STATUS_OK);
-    const uint64_t between = catalog_version(catalog);
     assert_int_equal(report(19, KEY("m"), 2), STATUS_OK);
-    struct catalog *copy = catalog_create();
-    for (uint64_t since = between;; since = 0) {
-        struct codec_writer w = writer();
-        catalog_encode_delta(catalog, since, &w);
-        assert_int_equal(catalog_apply_delta(copy, buf_slice(&bytes)), STATUS_OK);
-        assert_int_equal(catalog_has_gap(copy), since != 0);
-        if (since == 0) { break; }
-    }
+    struct catalog *copy = catalog_copy(catalog);
     uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
     assert_true(catalog_shard(copy, (struct shard_id){18})->split_off);
     assert_true(
@@ -111,7 +103,7 @@ TEST(test_a_copy_knows_which_keyspaces_were_restored) {
     const struct catalog_create_keyspace early = kit_keyspace("restoring-a-01234567", 2);
     const struct catalog_create_keyspace late = kit_keyspace("restoring-b-01234567", 2);
     assert_int_equal(kit_create(catalog, &early).id, 2);
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_SHARD_MERGES, 3).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_MIN, 3).status, STATUS_OK);
     assert_int_equal(kit_create(catalog, &late).id, 3);
     struct catalog *copy = catalog_create();
     struct codec_writer w = writer();

@@ -21,7 +21,7 @@ static const struct shard_descriptor *shard(void) {
 static int setup(void **state) {
     (void)state;
     catalog = catalog_create();
-    catalog_bootstrap(catalog, &(struct node_id){1}, 1, CLUSTER_VERSION_7);
+    catalog_bootstrap(catalog, &(struct node_id){1}, 1, 7);
     for (uint32_t i = 1; i <= 3; i++) {
         const struct catalog_register_node node = kit_node(i == 1 ? 1 : 0, i);
         assert_int_equal(kit_register(catalog, &node).status, STATUS_OK);
@@ -47,7 +47,7 @@ static enum status send(struct catalog_recover command) {
     struct codec_writer w;
     buf_init(&bytes, 1 << 12);
     codec_writer_init(&w, &bytes);
-    catalog_recover_encode(&w, &command);
+    kit_encode_recover(&w, &command);
     const enum status st = kit_apply(catalog, buf_slice(&bytes)).status;
     buf_deinit(&bytes);
     return st;

@@ -43,7 +43,7 @@ static void begin(uint32_t version) {
 static int setup(void **state) {
     (void)state;
     buf_init(&bytes, 1 << 24);
-    begin(CLUSTER_VERSION_7);
+    begin(7);
     return 0;
 }
 
@@ -131,10 +131,12 @@ TEST(test_erase_frees_the_shards) {
 // Goal: nothing that a program of version 6 would not read is written in its cluster.
 TEST(test_version_6_removes_nothing) {
     catalog_destroy(catalog);
-    begin(CLUSTER_VERSION_6);
+    begin(6);
     assert_int_equal(retire(CATALOG_RETIRE_DELETE, 1, ""), STATUS_FAILED_PRECONDITION);
     const struct catalog_set set = {1, {{CATALOG_KEY_KEYSPACES_KEEP_MS, 1}}};
-    assert_int_equal(catalog_set_check(catalog, &set, NULL), STATUS_FAILED_PRECONDITION);
+    struct codec_writer w = writer();
+    catalog_set_encode(&w, &set);
+    assert_int_equal(kit_apply(catalog, buf_slice(&bytes)).status, STATUS_FAILED_PRECONDITION);
 }
 
 static void come_and_go(uint64_t incarnation) {
@@ -181,7 +183,7 @@ static void begin_anew(uint32_t version) {
 TEST(test_a_keyspace_takes_the_place_of_another) {
     assert_int_equal(rename_to(1, "other", false), STATUS_FAILED_PRECONDITION);
     assert_int_equal(catalog_keyspace_by_id(catalog, 1)->retention_ms, 0);
-    begin_anew(CLUSTER_VERSION_8);
+    begin_anew(8);
     assert_int_equal(catalog_keyspace_by_id(catalog, 1)->retention_ms, CATALOG_RETENTION_MS);
     assert_int_equal(create("other", 1), 2);
     assert_int_equal(rename_to(2, "Some", true), STATUS_INVALID_ARGUMENT);
@@ -204,10 +206,10 @@ static enum status set_ttl(uint32_t id, uint64_t ttl_ms) {
 TEST(test_a_default_ttl_needs_version_10_and_reaches_followers) {
     struct catalog_create_keyspace command = kit_keyspace("other", 2);
     command.ttl_ms = COMMAND_TTL_MS_MAX;
-    begin_anew(CLUSTER_VERSION_9);
+    begin_anew(9);
     assert_int_equal(set_ttl(1, 5), STATUS_FAILED_PRECONDITION);
     assert_int_equal(kit_create(catalog, &command).status, STATUS_FAILED_PRECONDITION);
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_10, 3).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, 10, 3).status, STATUS_OK);
     assert_int_equal(kit_create(catalog, &command).status, STATUS_OK);
     assert_int_equal(set_ttl(1, COMMAND_TTL_MS_MAX + 1), STATUS_INVALID_ARGUMENT);
     struct catalog *follower = catalog_create();
@@ -250,7 +252,7 @@ TEST(test_followers_agree) {
     struct catalog *follower = catalog_create();
     struct prng prng;
     prng_init(&prng, 7);
-    begin_anew(CLUSTER_VERSION_8);
+    begin_anew(8);
     for (uint64_t turn = 0; turn < TURNS; turn++) {
         change_something(&prng, turn);
         digests[catalog_version(catalog)] = catalog_digest(catalog);
@@ -295,8 +297,8 @@ static uint64_t named_at_after(uint64_t timestamp) {
 TEST(test_only_a_change_of_name_is_stamped_from_version_12_on) {
     const struct catalog_alter_keyspace rename = {1, CATALOG_ALTER_NAME, .name = "new"};
     const struct catalog_alter_keyspace ttl = {1, CATALOG_ALTER_TTL, .ttl_ms = 1000};
-    for (uint32_t version = CLUSTER_VERSION_11; version <= CLUSTER_VERSION_12; version++) {
-        const uint64_t stamps = version == CLUSTER_VERSION_12;
+    for (uint32_t version = 11; version <= 12; version++) {
+        const uint64_t stamps = version == 12;
         catalog_destroy(catalog);
         begin(version);
         struct codec_writer w = writer();

@@ -31,7 +31,7 @@ static void take_delta(const struct catalog *catalog, struct buf *out) {
 TEST(test_catalog_settings_are_gated_and_taken_as_a_whole) {
     struct catalog *catalog = kit_cluster(1);
     assert_int_equal(set(catalog, 0, 1), STATUS_FAILED_PRECONDITION);
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_6, 1).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, 6, 1).status, STATUS_OK);
     assert_int_equal(set(catalog, 0, 0), STATUS_INVALID_ARGUMENT);
     assert_int_equal(catalog_setting(catalog, CATALOG_KEY_SPLITS), 1);
     assert_int_equal(set(catalog, 0, 1), STATUS_OK);
@@ -49,7 +49,7 @@ TEST(test_catalog_settings_outlast_a_late_delta) {
     struct catalog *copy = catalog_create();
     struct buf early;
     struct buf late;
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_6, 1).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, 6, 1).status, STATUS_OK);
     assert_int_equal(set(catalog, 0, 7), STATUS_OK);
     take_delta(catalog, &early);
     assert_int_equal(set(catalog, 1, 8), STATUS_OK);

@@ -154,7 +154,7 @@ static void test_catalog_place_refusals_name_the_field(void **state) {
 static void test_catalog_place_refuses_the_catalogue(void **state) {
     (void)state;
     struct catalog *catalog = catalog_create();
-    catalog_bootstrap(catalog, &(struct node_id){1}, 1, CLUSTER_VERSION_1);
+    catalog_bootstrap(catalog, &(struct node_id){1}, 1, 1);
     struct catalog_register_node node = kit_node(1, 1);
     assert_int_equal(kit_register(catalog, &node).status, STATUS_OK);
     struct catalog_place_shard place = {

@@ -110,11 +110,11 @@ static void test_catalog_bootstrap_is_the_same_at_all_members(void **state) {
     (void)state;
     struct catalog *a = catalog_create();
     struct catalog *b = catalog_create();
-    catalog_bootstrap(a, (struct node_id[]){{3}, {1}, {5}}, 3, CLUSTER_VERSION_1);
-    catalog_bootstrap(b, (struct node_id[]){{5}, {3}, {1}}, 3, CLUSTER_VERSION_1);
+    catalog_bootstrap(a, (struct node_id[]){{3}, {1}, {5}}, 3, 1);
+    catalog_bootstrap(b, (struct node_id[]){{5}, {3}, {1}}, 3, 1);
     assert_int_equal(catalog_version(a), 1);
     assert_int_equal(catalog_digest(a), catalog_digest(b));
-    catalog_bootstrap(b, (struct node_id[]){{9}}, 1, CLUSTER_VERSION_1);
+    catalog_bootstrap(b, (struct node_id[]){{9}}, 1, 1);
     assert_int_equal(catalog_digest(a), catalog_digest(b));
 
     const struct shard_descriptor *group = shard_map_by_id(catalog_shard_map(a), SHARD_CATALOG);
@@ -152,7 +152,7 @@ static void expect_key(const struct bytes *key, const char *wanted, size_t size)
 static void test_catalog_create_four_even_shards(void **state) {
     (void)state;
     struct catalog *catalog = catalog_create();
-    catalog_bootstrap(catalog, (struct node_id[]){{1}, {2}, {3}}, 3, CLUSTER_VERSION_1);
+    catalog_bootstrap(catalog, (struct node_id[]){{1}, {2}, {3}}, 3, 1);
     for (uint32_t i = 1; i <= 4; i++) {
         struct catalog_register_node command = kit_node(i < 4 ? i : 0, i);
         memset(command.node.region, 0, sizeof(command.node.region));

@@ -29,7 +29,7 @@ static void test_catalog_topics_are_gated_bounded_and_spread(void **state) {
     enum { FULL = CATALOG_ALL_TOPICS_MAX / CATALOG_TOPICS_MAX };
     struct catalog *catalog = kit_cluster(1);
     assert_int_equal(create(catalog, 1, 0), STATUS_FAILED_PRECONDITION);
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_3, 1).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, 3, 1).status, STATUS_OK);
     assert_int_equal(create(catalog, 1, 0), STATUS_NOT_FOUND);
     for (uint32_t id = 1; id <= FULL + 1; id++) {
         char name[16];
@@ -72,14 +72,19 @@ static void test_a_deleted_topic_frees_its_slot_but_not_its_id(void **state) {
     const struct catalog_create_keyspace keyspace = kit_keyspace("k", 1);
     struct catalog_alter_topic limit = {1, 1, CATALOG_SET_DELIVERIES_MAX, COMMAND_TOPIC_DEFAULT};
     limit.settings.deliveries_max = 3;
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_10, 1).status, STATUS_OK);
+    assert_int_equal(kit_raise(catalog, 10, 1).status, STATUS_OK);
     assert_int_equal(kit_create(catalog, &keyspace).status, STATUS_OK);
     for (uint32_t i = 0; i < CATALOG_TOPICS_MAX; i++) {
         assert_int_equal(create(catalog, 1, i), STATUS_OK);
     }
     assert_int_equal(delete_topic(catalog, 2), STATUS_FAILED_PRECONDITION);
-    assert_int_equal(catalog_alter_topic_check(catalog, &limit, NULL), STATUS_FAILED_PRECONDITION);
-    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_11, 1).status, STATUS_OK);
+    struct buf command;
+    buf_init(&command, 256);
+    struct codec_writer w = codec_rewrite(&command);
+    catalog_alter_topic_encode(&w, &limit);
+    assert_int_equal(kit_apply(catalog, buf_slice(&command)).status, STATUS_FAILED_PRECONDITION);
+    buf_deinit(&command);
+    assert_int_equal(kit_raise(catalog, 11, 1).status, STATUS_OK);
     assert_int_equal(delete_topic(catalog, 2), STATUS_OK);
     assert_false(catalog_topic_settings(catalog, 1, 2 + CATALOG_TOPICS_MAX).deleted);
     assert_int_equal(create(catalog, 1, 1), STATUS_OK);
