@@ -175,8 +175,8 @@ static void fill_verdict(struct admin_call *call, Lightcone__V1__ClusterStatusRe
         .asked_ns = call->asked_ns,
         .found = add_finding,
         .ctx = &findings};
-    struct node_survey survey;
-    if (!verdict.is_brief) { node_survey_all(admin__core(call), &survey); }
+    struct node_summary survey;
+    if (!verdict.is_brief) { node_summary_take(admin__core(call), &survey); }
     out->findings = admin__alloc(call, NODE_FINDINGS_MAX * sizeof(*out->findings));
     node_verdict_check(&verdict, call->admin->node, &survey);
     if (!verdict.is_brief) { out->health = admin__text(call, node_verdict_name(&verdict)); }
@@ -263,7 +263,7 @@ static void fill_health(struct admin_call *call, Lightcone__V1__Node *out) {
         node_core_health_of(admin__core(call), (struct node_id){out->id});
     if (health.boot == 0) { return; }
     const char *state = operations_is_impaired(&health) ? "slow" : "ok";
-    if (health.sickness == OPERATIONS_SICK_CORRUPT) { state = "corrupt"; }
+    if (health.fault == OPERATIONS_FAULT_CORRUPT) { state = "corrupt"; }
     out->disk_state = admin__text(call, operations_is_full(&health) ? "full" : state);
     out->disk_free_percent = health.free_percent;
     const char *fault = node_core_clock_fault(admin__core(call), (struct node_id){out->id});

@@ -12,7 +12,7 @@
 #include <string.h>
 
 // A shard that is silent for so long, or for a third of the call's time, counts as lost.
-#define PATIENCE_NS UINT64_C(3000000000)
+#define SHARD_TIMEOUT_NS UINT64_C(3000000000)
 
 struct check {
     struct admin_call *call;
@@ -102,7 +102,7 @@ void admin__require_no_feeds(struct admin_call *call, struct shard_homes keyspac
         struct question *it = admin__alloc(call, sizeof(*it));
         *it = (struct question){{COMMAND_RETAIN, slice_make(it->key, sizeof(it->key)),
                                  .payload = buf_slice(&call->payload),
-                                 .deadline_ns = now_ns + min_u64(left_ns / 3, PATIENCE_NS),
+                                 .deadline_ns = now_ns + min_u64(left_ns / 3, SHARD_TIMEOUT_NS),
                                  .done = on_answer},
                                 self,
                                 .keyspace = keyspaces.keyspaces[i]};

@@ -121,7 +121,7 @@ static void describe(struct node_core *core, const struct node_hearing *hearing,
                      const struct shard_descriptor *shard, Lightcone__V1__ShardTrouble *out) {
     const struct replica *replica = replica_table_find(node_core_table(core), shard->id);
     struct node_trouble trouble;
-    node_survey_shard(core, hearing, shard, &trouble);
+    node_trouble_of(core, hearing, shard, &trouble);
     lightcone__v1__shard_trouble__init(out);
     out->shard = shard->id.v;
     out->keyspace_id = admin__shard_keyspace(shard);

@@ -133,9 +133,9 @@ static void set_peers(struct node_metrics *self, const struct node *node) {
     self->peers = current;
 }
 
-static void set_verdict(struct node *node, const struct node_survey *survey) {
+static void set_verdict(struct node *node, const struct node_summary *summary) {
     struct node_verdict verdict = {.local = false};
-    node_verdict_check(&verdict, node, survey);
+    node_verdict_check(&verdict, node, summary);
     for (enum node_check check = 0; check < NODE_CHECK_COUNT; check++) {
         set(METRIC_health_problems, node_check_name(check), verdict.problems[check]);
     }
@@ -146,9 +146,9 @@ void node_metrics_turn(struct node_metrics *self, struct node *node, uint64_t no
     if (node->core == NULL) { return; }
     rocksdb_engine_count_blocks(loop_random(node->loop) % TURNS_A_COUNTED_ONE == 0);
     if (self->pins == NULL) { self->pins = metric_acquire(METRIC_job_lag_seconds, "(pins)", NULL); }
-    if (node_survey_step(&self->survey, node->core, now_ns)) {
-        set_verdict(node, &self->survey);
-        metric_set(self->pins, (int64_t)self->survey.follower_lag_us * 1000);
+    if (node_summary_step(&self->summary, node->core, now_ns)) {
+        set_verdict(node, &self->summary);
+        metric_set(self->pins, (int64_t)self->summary.follower_lag_us * 1000);
     }
     node_jobs_turn(node, now_ns);
     node_backlog_step(&self->backlog, node->core, now_ns);

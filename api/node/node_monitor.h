@@ -52,7 +52,7 @@ struct node_finding {
 
 struct node_verdict {
     bool local;         // check only this node, and the shards that it leads
-    bool is_brief;      // check only whether the node is isolated; needs no survey
+    bool is_brief;      // check only whether the node is isolated; needs no summary
     uint64_t asked_ns;  // unless 0, a peer that was not heard since then is a finding
     void (*found)(void *ctx, const struct node_finding *finding);  // may be NULL
     void *ctx;
@@ -63,9 +63,9 @@ struct node_verdict {
     const struct catalog *catalog;  // private
 };
 
-// Runs the checks. The node has a core, and the survey is complete.
+// Runs the checks. The node has a core, and the summary is complete.
 void node_verdict_check(struct node_verdict *self, struct node *node,
-                        const struct node_survey *survey);
+                        const struct node_summary *summary);
 // Returns "healthy", "degraded" or "unavailable".
 const char *node_verdict_name(const struct node_verdict *self);
 const char *node_check_name(enum node_check check);
@@ -124,7 +124,7 @@ struct node_peer_series {
 
 struct node_metrics {
     uint64_t due_ns;
-    struct node_survey survey;
+    struct node_summary summary;
     struct node_backlog backlog;
     struct node_peer_series peers;
     struct metric *pins;  // the lag of the slowest follower, which may not be a job

@@ -41,7 +41,7 @@ static void update_peers(struct node_core *core) {
         if (health.boot != 0) {
             disk = operations_is_full(&health) ? REPLICA_DISK_FULL : REPLICA_DISK_WRITABLE;
         }
-        if (health.sickness == OPERATIONS_SICK_BALLAST) { disk = REPLICA_DISK_LOW_BALLAST; }
+        if (health.fault == OPERATIONS_FAULT_BALLAST) { disk = REPLICA_DISK_LOW_BALLAST; }
         replica_table_set_peer_disk(node_core_table(core), node, disk);
     }
 }

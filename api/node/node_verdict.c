@@ -131,7 +131,7 @@ static const char *name_keyspaces(const struct catalog *catalog, const struct no
     const char *names[NAMES_MAX] = {NULL};
     uint32_t count = 0;
     bool has_more = false;
-    for (uint32_t i = 0; i < shards->count && i < NODE_SURVEY_NAMED; i++) {
+    for (uint32_t i = 0; i < shards->count && i < NODE_SUMMARY_NAMED; i++) {
         const char *name = keyspace_of(catalog, shards->first[i]);
         bool is_new = true;
         for (uint32_t k = 0; k < count; k++) {
@@ -146,7 +146,7 @@ static const char *name_keyspaces(const struct catalog *catalog, const struct no
                                  names[i]);
     }
     (void)snprintf(out + size, TEXT_SIZE - size, "%s)",
-                   has_more || shards->count > NODE_SURVEY_NAMED ? ", ..." : "");
+                   has_more || shards->count > NODE_SUMMARY_NAMED ? ", ..." : "");
     return out;
 }
 
@@ -156,12 +156,12 @@ static void report_shards(struct node_verdict *self, enum node_check check,
     if (shards->count == 0) { return; }
     char ids[TEXT_SIZE] = "";
     size_t size = 0;
-    for (uint32_t i = 0; i < shards->count && i < NODE_SURVEY_NAMED; i++) {
+    for (uint32_t i = 0; i < shards->count && i < NODE_SUMMARY_NAMED; i++) {
         size += (size_t)snprintf(ids + size, sizeof(ids) - size, "%s%" PRIu64, i > 0 ? ", " : "",
                                  shards->first[i].v);
     }
     report(self, check, severity, "%" PRIu32 " shard%s %s: %s%s%s", shards->count,
-           plural(shards->count), what, ids, shards->count > NODE_SURVEY_NAMED ? ", ..." : "",
+           plural(shards->count), what, ids, shards->count > NODE_SUMMARY_NAMED ? ", ..." : "",
            severity == NODE_CRITICAL ? name_keyspaces(self->catalog, shards, (char[TEXT_SIZE]){0})
                                      : "");
 }
@@ -175,10 +175,10 @@ static void check_node(struct node_verdict *self, struct node_core *core, struct
     if (node_core_clock_fault(core, id) != NULL) {
         report(self, NODE_CHECK_CLOCK, NODE_WARNING,
                "the clock of node %" PRIu32 " is quarantined or unconfirmed", id.v);
-    } else if (health.sickness == OPERATIONS_SICK_LOOP) {
+    } else if (health.fault == OPERATIONS_FAULT_LOOP) {
         report(self, NODE_CHECK_NODES, NODE_WARNING, "node %" PRIu32 " is overloaded", id.v);
     }
-    if (health.sickness == OPERATIONS_SICK_CORRUPT) {
+    if (health.fault == OPERATIONS_FAULT_CORRUPT) {
         report(self, NODE_CHECK_DISK, NODE_WARNING,
                "node %" PRIu32 " has corrupt or unreadable data", id.v);
     } else if (operations_is_impaired(&health)) {
@@ -247,7 +247,7 @@ static void check_peers(struct node_verdict *self, struct node *node) {
 
 // Only a notice: no placement avoids it with two regions, and it must not fail `--check`.
 static void check_catalog_region(struct node_verdict *self, const struct catalog *catalog) {
-    const char *region = node_survey_catalog_region(catalog);
+    const char *region = node_health_catalog_region(catalog);
     if (region == NULL) { return; }
     report(self, NODE_CHECK_REGIONS, NODE_NOTICE,
            "the catalog loses its quorum with region %s, which then takes `cluster "
@@ -295,29 +295,31 @@ static void check_hosts(struct node_verdict *self, const struct operations_host_
 }
 
 static void check_shards(struct node_verdict *self, const struct catalog *catalog,
-                         const struct node_survey *survey) {
-    report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &survey->leaderless, "without a leader");
-    report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &survey->unabsorbed, "stuck in a merge");
-    report_shards(self, NODE_CHECK_LEADERS, NODE_NOTICE, &survey->electing, "electing a leader");
-    report_shards(self, NODE_CHECK_LEADERS, NODE_NOTICE, &survey->deleted,
+                         const struct node_summary *summary) {
+    report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &summary->leaderless,
+                  "without a leader");
+    report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &summary->unabsorbed,
+                  "stuck in a merge");
+    report_shards(self, NODE_CHECK_LEADERS, NODE_NOTICE, &summary->electing, "electing a leader");
+    report_shards(self, NODE_CHECK_LEADERS, NODE_NOTICE, &summary->deleted,
                   "of deleted keyspaces without a leader (see `keyspace erase`)");
-    report_shards(self, NODE_CHECK_DISK, NODE_CRITICAL, &survey->unwritable,
+    report_shards(self, NODE_CHECK_DISK, NODE_CRITICAL, &summary->unwritable,
                   "without disk space for writes");
     // Keyspaces want three voters by default, also on a cluster that is meant to have one node.
     report_shards(self, NODE_CHECK_REPLICATION,
                   catalog_node_count(catalog) > 1 ? NODE_WARNING : NODE_NOTICE,
-                  &survey->under_replicated, "under-replicated");
-    check_policy(self, catalog, &survey->placement.survival, "--survive");
-    check_policy(self, catalog, &survey->placement.regions, "--regions");
-    check_policy(self, catalog, &survey->placement.readers, "--read-regions");
-    check_hosts(self, &survey->placement.hosts, NODE_WARNING, "");
-    check_hosts(self, &survey->placement.few_hosts, NODE_NOTICE,
+                  &summary->under_replicated, "under-replicated");
+    check_policy(self, catalog, &summary->placement.survival, "--survive");
+    check_policy(self, catalog, &summary->placement.regions, "--regions");
+    check_policy(self, catalog, &summary->placement.readers, "--read-regions");
+    check_hosts(self, &summary->placement.hosts, NODE_WARNING, "");
+    check_hosts(self, &summary->placement.few_hosts, NODE_NOTICE,
                 "; avoiding that takes live nodes on three hosts in the allowed regions");
-    check_region_loss(self, &survey->placement);
-    if (survey->placement.catalog != CATALOG_SURVIVE_AUTO) {
+    check_region_loss(self, &summary->placement);
+    if (summary->placement.catalog != CATALOG_SURVIVE_AUTO) {
         report(self, NODE_CHECK_PLACEMENT, NODE_WARNING,
                "the catalog would not survive the loss of a %s",
-               catalog_survive_name(survey->placement.catalog));
+               catalog_survive_name(summary->placement.catalog));
     }
 }
 
@@ -341,13 +343,13 @@ static void check_quorum(struct node_verdict *self, struct node_core *core) {
 // --- What only this node knows
 
 static void check_replicas(struct node_verdict *self, struct node *node,
-                           const struct node_survey *survey) {
+                           const struct node_summary *summary) {
     const uint32_t id = node->self.id.v;
-    report_shards(self, NODE_CHECK_CLOCK, NODE_CRITICAL, &survey->in_doubt,
+    report_shards(self, NODE_CHECK_CLOCK, NODE_CRITICAL, &summary->in_doubt,
                   "rejecting writes while the leader's clock is unconfirmed");
-    report_shards(self, NODE_CHECK_LAG, NODE_WARNING, &survey->incomplete,
+    report_shards(self, NODE_CHECK_LAG, NODE_WARNING, &summary->incomplete,
                   "with a replica awaiting a snapshot");
-    report_shards(self, NODE_CHECK_LAG, NODE_WARNING, &survey->behind,
+    report_shards(self, NODE_CHECK_LAG, NODE_WARNING, &summary->behind,
                   "with a replica over a second behind");
     if (participant_stats(node_core_participant(node->core)).locks.oldest_age_us > LOCK_US_MAX) {
         report(self, NODE_CHECK_LOCKS, NODE_WARNING,
@@ -364,30 +366,30 @@ static void check_replicas(struct node_verdict *self, struct node *node,
 
 // Nodes without a replica assume that a shard has a leader if its voters are alive.
 static void check_rebuild(struct node_verdict *self, const struct node *node,
-                          const struct node_survey *survey) {
+                          const struct node_summary *summary) {
     if (!node->repair.has_quarantine) { return; }
     report(self, NODE_CHECK_DISK, NODE_NOTICE,
            "node %" PRIu32 " is rebuilding its data store; keep its data.quarantine/ directory, "
            "and see docs/how-to/corruption.md",
            node->self.id.v);
     if (self->local) {
-        report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &survey->leaderless,
+        report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &summary->leaderless,
                       "without a leader");
     }
 }
 
 static void check_fences(struct node_verdict *self, const struct catalog *catalog,
-                         const struct node_survey *survey) {
+                         const struct node_summary *summary) {
     const struct catalog_keyspace *fenced =
-        catalog_keyspace_by_id(catalog, survey->fenced_keyspace);
+        catalog_keyspace_by_id(catalog, summary->fenced_keyspace);
     const struct catalog_keyspace *sealed =
-        catalog_keyspace_by_id(catalog, survey->sealed_keyspace);
+        catalog_keyspace_by_id(catalog, summary->sealed_keyspace);
     if (fenced != NULL) {
         report(self, NODE_CHECK_RESTORE, NODE_CRITICAL,
                "keyspace %s is fenced by restore %" PRIu32
                "; if the restore was interrupted, run the same `backup restore` with --resume or "
                "--abort",
-               fenced->name, survey->fenced_by);
+               fenced->name, summary->fenced_by);
     }
     if (sealed != NULL && shard_is_home(sealed->id)) {
         report(self, NODE_CHECK_HOMES, NODE_CRITICAL,
@@ -506,10 +508,10 @@ static void check_jobs(struct node_verdict *self, const struct node *node) {
 }
 
 // Only a notice, because a follower that is not a job may have a longer --interval.
-static void check_followers(struct node_verdict *self, const struct node_survey *survey) {
+static void check_followers(struct node_verdict *self, const struct node_summary *summary) {
     const struct catalog_keyspace *keyspace =
-        catalog_keyspace_by_id(self->catalog, survey->follower_keyspace);
-    if (keyspace == NULL || survey->follower_lag_us <= JOB_LAG_US_MAX) { return; }
+        catalog_keyspace_by_id(self->catalog, summary->follower_keyspace);
+    if (keyspace == NULL || summary->follower_lag_us <= JOB_LAG_US_MAX) { return; }
     report(self, NODE_CHECK_JOBS, NODE_NOTICE,
            "a backup, ledger or feed of keyspace %s is more than 5 minutes behind; see `pin list`",
            keyspace->name);
@@ -570,7 +572,7 @@ static void check_grants(struct node_verdict *self, const struct node *node) {
 }
 
 void node_verdict_check(struct node_verdict *self, struct node *node,
-                        const struct node_survey *survey) {
+                        const struct node_summary *summary) {
     const struct catalog *catalog = node_core_catalog(node->core);
     self->catalog = catalog;
     const bool is_isolated = check_isolation(self, node);
@@ -581,15 +583,15 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
     }
     if (!self->local && !is_isolated) { check_peers(self, node); }
     check_node(self, node->core, node->self.id);
-    if (!self->local) { check_shards(self, catalog, survey); }
+    if (!self->local) { check_shards(self, catalog, summary); }
     if (!self->local && !is_isolated) { check_catalog_region(self, catalog); }
     if (!is_isolated) { check_quorum(self, node->core); }
-    check_replicas(self, node, survey);
-    check_rebuild(self, node, survey);
-    check_fences(self, catalog, survey);
+    check_replicas(self, node, summary);
+    check_rebuild(self, node, summary);
+    check_fences(self, catalog, summary);
     check_homes(self, node->core);
     if (!self->local) { check_jobs(self, node); }
-    check_followers(self, survey);
+    check_followers(self, summary);
     check_time(self, node);
     check_certificate(self, node);
     check_grants(self, node);

@@ -310,7 +310,7 @@ enum status catalog__apply_create(struct catalog *self,
     } else if (keyspace.replicas < wanted) {
         keyspace.policy = (struct catalog_policy){.version = self->version, .voters = wanted};
     }
-    // Not shard_is_staging: a replayed entry must keep its result, which depends only on the prefix.
+    // Not shard_is_staging: the result of a replayed entry depends only on the prefix.
     keyspace.restored =
 
         slice_has_prefix(slice_from_string(keyspace.name), SLICE_LITERAL("restoring-"));

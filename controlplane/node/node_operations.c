@@ -115,18 +115,18 @@ void node_core__note_wake(struct node_core *core, uint64_t now_ns) {
 // A heartbeat names one fault. A slow disk comes first, because safety margins depend on it and
 // peers measure the clock themselves. A stalled store, which withholds liveness leases, counts as
 // one.
-static enum operations_sickness fault_of(const struct node_operations *self, uint64_t now_ns) {
+static enum operations_fault fault_of(const struct node_operations *self, uint64_t now_ns) {
     const struct node_core *core = self->core;
-    if (core->disk != NODE_DISK_OK || core->support.withhold) { return OPERATIONS_SICK_DISK; }
+    if (core->disk != NODE_DISK_OK || core->support.withhold) { return OPERATIONS_FAULT_DISK; }
     if (core->skew_state == HLC_SKEW_QUARANTINED || core->hlc.in_doubt) {
-        return OPERATIONS_SICK_CLOCK;
+        return OPERATIONS_FAULT_CLOCK;
     }
-    if (node_corruption_is_present(core)) { return OPERATIONS_SICK_CORRUPT; }
+    if (node_corruption_is_present(core)) { return OPERATIONS_FAULT_CORRUPT; }
     uint64_t stalled = 0;
     for (uint32_t i = 0; i < SLOW_SECONDS; i++) {
         stalled += self->stalls[i].second + SLOW_SECONDS > now_ns / SECOND ? self->stalls[i].ns : 0;
     }
-    return stalled >= SLOW_SECONDS * SECOND / 2 ? OPERATIONS_SICK_LOOP : OPERATIONS_WELL;
+    return stalled >= SLOW_SECONDS * SECOND / 2 ? OPERATIONS_FAULT_LOOP : OPERATIONS_HEALTHY;
 }
 
 // A full disk shows as no free space, so it leaves a wrong clock visible.
@@ -135,12 +135,12 @@ static struct operations_health own_health(const struct node_operations *self, u
     const bool full = replica_table_room(core->table) != REPLICA_ROOM_ENOUGH;
     struct operations_health health = {.boot = core->config.boot,
                                        .free_percent = full ? 0 : self->free_percent,
-                                       .sickness = fault_of(self, now_ns),
+                                       .fault = fault_of(self, now_ns),
                                        .replicas = replica_table_count(core->table)};
     health.replicas += node_last_copy_remnant_count(core);
-    if (full && health.sickness != OPERATIONS_SICK_CLOCK) {
+    if (full && health.fault != OPERATIONS_FAULT_CLOCK) {
         const bool is_low = replica_table_is_ballast_low(core->table);
-        health.sickness = is_low ? OPERATIONS_SICK_BALLAST : OPERATIONS_SICK_DISK;
+        health.fault = is_low ? OPERATIONS_FAULT_BALLAST : OPERATIONS_FAULT_DISK;
     }
     return health;
 }
@@ -162,11 +162,11 @@ const char *node_core_clock_fault(struct node_core *self, struct node_id node) {
         if (self->skew_state == HLC_SKEW_QUARANTINED) { return "quarantined"; }
         return self->hlc.in_doubt ? "unconfirmed" : NULL;
     }
-    const enum operations_sickness sickness = node_core_health_of(self, node).sickness;
-    const bool hidden = (sickness == OPERATIONS_SICK_DISK || sickness == OPERATIONS_SICK_BALLAST) &&
+    const enum operations_fault fault = node_core_health_of(self, node).fault;
+    const bool hidden = (fault == OPERATIONS_FAULT_DISK || fault == OPERATIONS_FAULT_BALLAST) &&
                         self->skew_state == HLC_SKEW_SYNCED &&
                         node_core__wall_of(self, node) == ROUTER_WALL_OFF;
-    if (sickness != OPERATIONS_SICK_CLOCK && !hidden) { return NULL; }
+    if (fault != OPERATIONS_FAULT_CLOCK && !hidden) { return NULL; }
     return self->skew.verdict.majority ? "quarantined" : "unconfirmed";
 }
 
@@ -175,7 +175,7 @@ enum replica_fitness node_core__fitness(void *ctx, struct node_id node) {
     if (self->operations == NULL || !is_running(self)) { return REPLICA_FIT; }
     const struct operations_health health = node_core_health_of(self, node);
     if (operations_is_impaired(&health)) { return REPLICA_IMPAIRED; }
-    return health.sickness == OPERATIONS_WELL ? REPLICA_FIT : REPLICA_UNFIT_TO_LEAD;
+    return health.fault == OPERATIONS_HEALTHY ? REPLICA_FIT : REPLICA_UNFIT_TO_LEAD;
 }
 
 static void count_leader(void *ctx, struct replica *replica) {

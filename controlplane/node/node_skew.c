@@ -232,7 +232,7 @@ static void tell(const struct node_core *self, enum hlc_skew_state before) {
 static bool hears_sound_clock(const struct node_core *self) {
     for (uint32_t i = 0; i < self->heard_count; i++) {
         const struct operations_health health = node_core_health_of(self, self->heard[i].node);
-        if (health.boot != 0 && health.sickness != OPERATIONS_SICK_CLOCK) { return true; }
+        if (health.boot != 0 && health.fault != OPERATIONS_FAULT_CLOCK) { return true; }
     }
     return false;
 }

@@ -109,7 +109,7 @@ bool operations__may_lead(const struct operations *self, const struct catalog_no
     const struct operations_node *known = operations__node(self, node->id);
     return !catalog_node_departs(node) && !operations__is_drained(self, node) &&
            known->health.boot != 0 && self->now_ns - known->reported_ns < ASLEEP_NS &&
-           known->health.sickness == OPERATIONS_WELL;
+           known->health.fault == OPERATIONS_HEALTHY;
 }
 
 // --- Shards -------------------------------------------------------------------------------------
@@ -342,35 +342,35 @@ static void note_heard(struct operations_node *node, int64_t at_ns) {
 }
 
 void operations_hear(struct operations *self, struct node_id from,
-                     const struct operations_heartbeat *beat, uint64_t now_ns) {
+                     const struct operations_heartbeat *heartbeat, uint64_t now_ns) {
     const int64_t now = (int64_t)now_ns;
     struct operations_node *node = keep_node(self, from, now);
-    if (node == NULL || beat->health.boot < node->health.boot) { return; }
-    if (beat->health.boot > node->health.boot) {
+    if (node == NULL || heartbeat->health.boot < node->health.boot) { return; }
+    if (heartbeat->health.boot > node->health.boot) {
         node->broken_ns = now;
         node->unfit_ns = now;
     }
-    node->health = beat->health;
+    node->health = heartbeat->health;
     node->reported_ns = now;
-    node->step_count = beat->step_count;
-    memcpy(node->steps, beat->steps, beat->step_count * sizeof(*beat->steps));
+    node->step_count = heartbeat->step_count;
+    memcpy(node->steps, heartbeat->steps, heartbeat->step_count * sizeof(*heartbeat->steps));
     note_heard(node, now);
     const struct shard_descriptor *group = catalog_shard(self->catalog, SHARD_CATALOG);
     const bool own = node_id_equal(from, self->self);
     const bool witness = own || (group != NULL && shard_descriptor_has_node(group, from));
     node->hears_us = own;
-    for (uint32_t i = 0; i < beat->heard_count; i++) {
-        const struct operations_heard *heard = &beat->heard[i];
+    for (uint32_t i = 0; i < heartbeat->heard_count; i++) {
+        const struct operations_heard *heard = &heartbeat->heard[i];
         const int64_t ago_ns = heard->ago_ms * MS;
         if (witness) { note_heard(keep_node(self, heard->node, now), now - ago_ns); }
         if (node_id_equal(heard->node, self->self) && ago_ns < SILENT_NS) { node->hears_us = true; }
     }
-    for (uint32_t i = 0; i < beat->size_count; i++) {
-        struct operations_shard *shard = operations__find_shard(self, beat->sizes[i].shard);
+    for (uint32_t i = 0; i < heartbeat->size_count; i++) {
+        struct operations_shard *shard = operations__find_shard(self, heartbeat->sizes[i].shard);
         if (shard != NULL) {
             shard->affinity.reporter = from;
-            shard->mib = beat->sizes[i].mib;
+            shard->mib = heartbeat->sizes[i].mib;
         }
     }
-    operations__hear_load(self, node, beat);
+    operations__hear_load(self, node, heartbeat);
 }

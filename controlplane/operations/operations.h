@@ -21,7 +21,7 @@ void operations_destroy(struct operations *self);
 
 // Takes a heartbeat of another node, or this node's own.
 void operations_hear(struct operations *self, struct node_id from,
-                     const struct operations_heartbeat *beat, uint64_t now_ns);
+                     const struct operations_heartbeat *heartbeat, uint64_t now_ns);
 
 // Returns what a node has last reported; NULL if it is silent, or has reported nothing.
 const struct operations_health *operations_health_of(const struct operations *self,
@@ -98,7 +98,7 @@ void operations_reconcile(struct operations *self, struct operations_orders *out
 void operations_cede_answered(struct operations *self, struct shard_id shard, enum status status,
                               struct slice detail, uint64_t now_ns);
 // Adds the latest refusals to a heartbeat, so that every node can explain a blocked merge.
-void operations_add_refusals(const struct operations *self, struct operations_heartbeat *beat);
+void operations_add_refusals(const struct operations *self, struct operations_heartbeat *heartbeat);
 // Checks that a merge of `right` into its left neighbor could start now, and would last.
 NODISCARD enum status operations_check_merge(const struct operations *self,
                                              const struct shard_descriptor *right, struct err *err);

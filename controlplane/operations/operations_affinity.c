@@ -124,7 +124,7 @@ static bool update_spread(struct operations *self, struct operations_shard *root
     const bool is_gathered =
         group->had_host &&
         group->led[operations__node_position(self, root->affinity.host)] == group->count;
-    if (is_gathered && self->now_ns - root->affinity.calm_ns < operations__patience_ns(self)) {
+    if (is_gathered && self->now_ns - root->affinity.calm_ns < operations__hysteresis_ns(self)) {
         return false;
     }
     set_spread_until(self, root, self->now_ns + rest_ns(self));

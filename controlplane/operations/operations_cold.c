@@ -141,9 +141,8 @@ static bool is_cold(const struct operations *self, const struct operations_peaks
     return true;
 }
 
-static bool is_settled(const struct operations_survey *survey,
-                       const struct shard_descriptor *shard) {
-    const struct shard_tally tally = operations__tally_now(survey, shard);
+static bool is_settled(const struct operations_view *view, const struct shard_descriptor *shard) {
+    const struct shard_tally tally = operations__tally_now(view, shard);
     return shard->merge == SHARD_MERGE_NONE && shard->target_count == 0 &&
            tally.alive == tally.voters;
 }
@@ -169,12 +168,11 @@ static bool are_cold(const struct operations *self, const struct shard_descripto
     return is_cold(self, &both);
 }
 
-static bool may_merge(const struct operations_survey *survey,
-                      const struct shard_descriptor *right) {
+static bool may_merge(const struct operations_view *view, const struct shard_descriptor *right) {
     const struct shard_descriptor *left =
-        catalog_shard_before(survey->operations->catalog, bytes_slice(right->start));
-    return is_settled(survey, left) && is_settled(survey, right) &&
-           operations__check_merge(survey, right, NULL) == STATUS_OK;
+        catalog_shard_before(view->operations->catalog, bytes_slice(right->start));
+    return is_settled(view, left) && is_settled(view, right) &&
+           operations__check_merge(view, right, NULL) == STATUS_OK;
 }
 
 // The search resumes where it stopped, so that pairs that keep failing cannot starve the others.
@@ -189,7 +187,7 @@ void operations__choose_merge(const struct operations_round *round) {
         self->cold.cursor = (self->cold.cursor + 1) % count;
         const struct shard_descriptor *right = catalog_shard_at(self->catalog, self->cold.cursor);
         const bool harmful = operations__is_harmful(self, right->id);
-        if (!(harmful || are_cold(self, right)) || !may_merge(round->survey, right)) { continue; }
+        if (!(harmful || are_cold(self, right)) || !may_merge(round->view, right)) { continue; }
         MARK("operations.automatic_merge");
         round->orders->merges_back = harmful;
         round->orders->merge = right->id;

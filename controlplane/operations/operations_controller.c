@@ -62,13 +62,13 @@ static enum catalog_node_state next_state(const struct operations *self,
     return suspect ? CATALOG_NODE_SUSPECT : node->state;
 }
 
-static void evaluate_nodes(const struct operations_survey *survey, struct catalog_set_state *out) {
-    for (uint32_t i = 0; i < survey->count; i++) {
-        const struct catalog_node *node = survey->places[i].node;
-        const enum catalog_node_state to = next_state(survey->operations, &survey->places[i]);
+static void evaluate_nodes(const struct operations_view *view, struct catalog_set_state *out) {
+    for (uint32_t i = 0; i < view->count; i++) {
+        const struct catalog_node *node = view->places[i].node;
+        const enum catalog_node_state to = next_state(view->operations, &view->places[i]);
         if (to == node->state) { continue; }
-        ASSERT_IF(to == CATALOG_NODE_DEAD, !survey->places[i].alive);
-        ASSERT_IF(to == CATALOG_NODE_DECOMMISSIONED, survey->places[i].holds == 0);
+        ASSERT_IF(to == CATALOG_NODE_DEAD, !view->places[i].alive);
+        ASSERT_IF(to == CATALOG_NODE_DECOMMISSIONED, view->places[i].holds == 0);
         ASSERT(catalog_node_departs(node) == (to == CATALOG_NODE_DECOMMISSIONED));
         out->items[out->count++] = (struct catalog_state_item){node->id, node->state, to, 0};
     }
@@ -94,25 +94,25 @@ void operations__order(const struct operations_round *self, const struct shard_d
         const uint32_t at = operations__first(rest);
         const bool votes = (plan->voters & operations__bit(at)) != 0;
         item->place.targets[item->place.target_count++] = (struct shard_target){
-            self->survey->places[at].node->id, votes ? SHARD_VOTER : SHARD_LEARNER};
+            self->view->places[at].node->id, votes ? SHARD_VOTER : SHARD_LEARNER};
     }
-    if (members != 0) { operations__count_move(self->survey, shard, members); }
+    if (members != 0) { operations__count_move(self->view, shard, members); }
     if (members != 0) { operations__steered(self->operations, &item->place); }
 }
 
 // Returns why targets cannot be reached: a node that is to come will not, or the majority rule
 // forbids the change because of a dead voter.
-static enum operations_cause why_stuck(const struct operations_survey *survey,
+static enum operations_cause why_stuck(const struct operations_view *view,
                                        const struct shard_descriptor *shard) {
     struct operations_desired desired;
-    operations__desired(survey, shard, &desired);
+    operations__desired(view, shard, &desired);
     uint64_t voters = 0;
     bool dead = false;
     for (uint32_t i = 0; i < shard->target_count; i++) {
         const struct shard_target *target = &shard->targets[i];
         const struct shard_replica *member = shard_descriptor_replica(shard, target->node);
-        const uint64_t node = operations__set_of(survey, target->node);
-        if (member == NULL && catalog_node_is_removed(survey->operations->catalog, target->node)) {
+        const uint64_t node = operations__set_of(view, target->node);
+        if (member == NULL && catalog_node_is_removed(view->operations->catalog, target->node)) {
             return OPERATIONS_CAUSE_DEAD;
         }
         if (node == 0) { continue; }
@@ -120,18 +120,18 @@ static enum operations_cause why_stuck(const struct operations_survey *survey,
         const bool votes = target->role == SHARD_VOTER;
         const bool comes = member == NULL || (votes && member->role != SHARD_VOTER);
         if (comes && desired.unfit[at] == OPERATIONS_CAUSE_DEAD) { return OPERATIONS_CAUSE_DEAD; }
-        if (comes && survey->places[at].impaired && survey->places[at].full) {
+        if (comes && view->places[at].impaired && view->places[at].full) {
             return OPERATIONS_CAUSE_DISK;
         }
-        if (comes && survey->places[at].state == CATALOG_NODE_LEAVING) {
+        if (comes && view->places[at].state == CATALOG_NODE_LEAVING) {
             return OPERATIONS_CAUSE_LEAVING;
         }
         voters |= votes ? node : 0;
         dead = dead || desired.unfit[at] == OPERATIONS_CAUSE_DEAD;
     }
-    const bool changes = voters != operations__members(survey, shard, SHARD_VOTER);
-    const bool allowed = shard_margin_allows(operations__tally_now(survey, shard),
-                                             operations__tally(survey, voters));
+    const bool changes = voters != operations__members(view, shard, SHARD_VOTER);
+    const bool allowed =
+        shard_margin_allows(operations__tally_now(view, shard), operations__tally(view, voters));
     return dead && changes && !allowed ? OPERATIONS_CAUSE_DEAD : OPERATIONS_CAUSE_NONE;
 }
 
@@ -146,18 +146,17 @@ enum pass {
     PASS_COUNT
 };
 
-static enum pass pass_of(const struct operations_survey *survey,
-                         const struct shard_descriptor *shard) {
+static enum pass pass_of(const struct operations_view *view, const struct shard_descriptor *shard) {
     if (shard_id_equal(shard->id, SHARD_CATALOG)) { return PASS_LAST_VOTE; }
-    enum pass pass = operations__violates_goal(survey, shard) ? PASS_GOAL : PASS_POLICY;
+    enum pass pass = operations__violates_goal(view, shard) ? PASS_GOAL : PASS_POLICY;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
-        const uint64_t node = operations__set_of(survey, shard->replicas[i].node);
+        const uint64_t node = operations__set_of(view, shard->replicas[i].node);
         if (node == 0) { continue; }
-        const struct operations_place *place = &survey->places[operations__first(node)];
+        const struct operations_place *place = &view->places[operations__first(node)];
         if (place->state == CATALOG_NODE_DEAD || place->state == CATALOG_NODE_DECOMMISSIONED ||
             (place->state == CATALOG_NODE_LEAVING && !place->alive)) {
-            return shard_safety_margin(operations__tally_now(survey, shard)) > 0 ? PASS_DEAD
-                                                                                 : PASS_LAST_VOTE;
+            return shard_safety_margin(operations__tally_now(view, shard)) > 0 ? PASS_DEAD
+                                                                               : PASS_LAST_VOTE;
         }
         if (place->full) { pass = PASS_DISK; }
         if (place->state == CATALOG_NODE_LEAVING && pass > PASS_LEAVING) { pass = PASS_LEAVING; }
@@ -169,10 +168,10 @@ static void steer_shard(const struct operations_round *self, const struct shard_
     struct operations_plan plan = {.cause = OPERATIONS_CAUSE_NONE};
     if (shard_descriptor_is_joint(shard)) { return; }
     if (shard->target_count > 0) {
-        plan.cause = why_stuck(self->survey, shard);
+        plan.cause = why_stuck(self->view, shard);
         plan.ready = plan.cause != OPERATIONS_CAUSE_NONE;
     } else if (shard->merge == SHARD_MERGE_NONE) {
-        operations__plan(self->survey, shard, &plan);
+        operations__plan(self->view, shard, &plan);
     }
     if (plan.ready) { operations__order(self, shard, &plan); }
 }
@@ -183,7 +182,7 @@ static void steer_shards(const struct operations_round *self) {
     const uint32_t count = catalog_shard_count(operations->catalog);
     uint8_t *passes = mem_alloc(count);
     for (uint32_t i = 0; i < count; i++) {
-        passes[i] = (uint8_t)pass_of(self->survey, catalog_shard_at(operations->catalog, i));
+        passes[i] = (uint8_t)pass_of(self->view, catalog_shard_at(operations->catalog, i));
     }
     for (uint32_t pass = 0; pass < PASS_COUNT; pass++) {
         uint32_t planned = 0;
@@ -208,7 +207,7 @@ static void balance(const struct operations_round *self) {
     for (uint32_t i = 0; i < BALANCE_MOVES_MAX; i++) {
         struct operations_plan plan;
         const struct shard_descriptor *shard =
-            operations__balance(self->survey, &self->orders->steer, &plan);
+            operations__balance(self->view, &self->orders->steer, &plan);
         if (shard == NULL) { return; }
         operations__order(self, shard, &plan);
     }
@@ -216,12 +215,12 @@ static void balance(const struct operations_round *self) {
 
 void operations_reconcile(struct operations *self, struct operations_orders *out) {
     const uint32_t count = catalog_shard_count(self->catalog);
-    const struct operations_round round = {self, operations__survey(self), out};
+    const struct operations_round round = {self, operations__view(self), out};
     out->states = (struct catalog_set_state){.count = 0};
     out->steer.count = 0;
     out->merge.v = 0;
     out->cede_count = 0;
-    evaluate_nodes(round.survey, &out->states);
+    evaluate_nodes(round.view, &out->states);
     operations__retire(self, &out->retire);
     if (out->states.count == 0 && out->retire.keyspace == 0 && count > 0) {
         steer_shards(&round);
@@ -230,5 +229,5 @@ void operations_reconcile(struct operations *self, struct operations_orders *out
         if (out->steer.count == 0) { operations__choose_merge(&round); }
         self->cursor = count > OPERATIONS_WINDOW ? (self->cursor + OPERATIONS_WINDOW) % count : 0;
     }
-    mem_free(round.survey);
+    mem_free(round.view);
 }

@@ -26,14 +26,13 @@ void operations__say(void (*listener)(void *ctx, const char *text), void *ctx, c
 }
 
 static const char *fault_text(const struct operations_health *health) {
-    static const char *const texts[OPERATIONS_SICKNESS_COUNT] = {
-        "it is healthy",
-        "its disk is slow to sync",
-        "its event loop is overloaded",
-        "its clock is out of sync",
-        "it has corrupt or unreadable data",
-        "its disk is full"};
-    return operations_is_full(health) ? "its disk is full" : texts[health->sickness];
+    static const char *const texts[OPERATIONS_FAULT_COUNT] = {"it is healthy",
+                                                              "its disk is slow to sync",
+                                                              "its event loop is overloaded",
+                                                              "its clock is out of sync",
+                                                              "it has corrupt or unreadable data",
+                                                              "its disk is full"};
+    return operations_is_full(health) ? "its disk is full" : texts[health->fault];
 }
 
 // --- Shards -------------------------------------------------------------------------------------
@@ -42,8 +41,8 @@ const char *operations__step(const struct operations *self, struct shard_id shar
     for (uint32_t i = 0; i < self->node_count; i++) {
         const struct operations_node *node = &self->nodes[i];
         for (uint32_t k = 0; k < node->step_count; k++) {
-            const bool told = shard_id_equal(node->steps[k].shard, shard);
-            if (told && operations__is_alive(self, node->id)) { return node->steps[k].text; }
+            const bool matches = shard_id_equal(node->steps[k].shard, shard);
+            if (matches && operations__is_alive(self, node->id)) { return node->steps[k].text; }
         }
     }
     return NULL;
@@ -55,7 +54,7 @@ static const char *step_of(const struct operations *self, struct shard_id shard)
 }
 
 // Returns the cause as a word, with a sentence in out->why; NULL when the shard is as it should be.
-static const char *evaluate_shard(struct operations_survey *survey,
+static const char *evaluate_shard(struct operations_view *view,
                                   const struct shard_descriptor *shard,
                                   struct operations_plan *out) {
     struct shard_recovery order;
@@ -68,28 +67,26 @@ static const char *evaluate_shard(struct operations_survey *survey,
         return "recovering";
     }
     if (shard->target_count == 0 && !shard_descriptor_is_joint(shard)) {
-        operations__plan(survey, shard, out);
+        operations__plan(view, shard, out);
         return out->cause == OPERATIONS_CAUSE_NONE ? NULL : operations_cause_name(out->cause);
     }
     *out =
-        (struct operations_plan){.blocked = shard_margin(operations__tally_now(survey, shard)) < 0};
+        (struct operations_plan){.blocked = shard_margin(operations__tally_now(view, shard)) < 0};
     (void)snprintf(out->why, sizeof(out->why), "%s",
-                   out->blocked ? "it has lost its quorum"
-                                : step_of(survey->operations, shard->id));
+                   out->blocked ? "it has lost its quorum" : step_of(view->operations, shard->id));
     return "moving";
 }
 
-static void explain_shard_facts(struct operations_survey *survey,
-                                const struct shard_descriptor *shard,
+static void explain_shard_facts(struct operations_view *view, const struct shard_descriptor *shard,
                                 const struct operations_listener *to) {
-    const struct operations *self = survey->operations;
-    const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
-    const struct shard_tally tally = operations__tally_now(survey, shard);
+    const struct operations *self = view->operations;
+    const uint64_t voters = operations__members(view, shard, SHARD_VOTER);
+    const struct shard_tally tally = operations__tally_now(view, shard);
     struct operations_desired desired;
-    operations__desired(survey, shard, &desired);
-    const struct operations_score score = operations__score(survey, &desired, voters);
+    operations__desired(view, shard, &desired);
+    const struct operations_score score = operations__score(view, &desired, voters);
     char exposure[OPERATIONS_TEXT_SIZE];
-    if (operations__describe_exposure(survey, shard, exposure)) { to->fact(to->ctx, exposure); }
+    if (operations__describe_exposure(view, shard, exposure)) { to->fact(to->ctx, exposure); }
     operations__say(to->fact, to->ctx, "%" PRIu32 " voter%s, %" PRIu32 " alive, %" PRIu32 " wanted",
                     tally.voters, plural(tally.voters), tally.alive, desired.voters);
     operations__say(to->fact, to->ctx, "%" PRIu32 " excess voter%s in a single %s", score.exposed,
@@ -103,15 +100,15 @@ static void explain_shard_facts(struct operations_survey *survey,
                     UINT64_C(10) * score.far);
     operations__say(to->fact, to->ctx, "%" PRIu32 " voter%s sharing a zone with another voter",
                     score.crowded, plural(score.crowded));
-    operations__explain_readers(survey, shard, to);
+    operations__explain_readers(view, shard, to);
     for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
-        const struct operations_place *place = &survey->places[operations__first(rest)];
+        const struct operations_place *place = &view->places[operations__first(rest)];
         operations__say(
             to->fact, to->ctx,
             "node %" PRIu32
             " holds %.2f times the average data size and %.2f times the average replica count",
-            place->node->id.v, place->use[OPERATIONS_BY_SIZE] / survey->mean[OPERATIONS_BY_SIZE],
-            place->use[OPERATIONS_BY_NUMBER] / survey->mean[OPERATIONS_BY_NUMBER]);
+            place->node->id.v, place->use[OPERATIONS_BY_SIZE] / view->mean[OPERATIONS_BY_SIZE],
+            place->use[OPERATIONS_BY_NUMBER] / view->mean[OPERATIONS_BY_NUMBER]);
     }
     const struct operations_shard *known = operations__shard(self, shard->id);
     const int64_t left_ns = known->moved_ns +
@@ -132,19 +129,19 @@ static bool awaits_split(const struct operations *self, const struct shard_descr
                catalog_setting(self->catalog, CATALOG_KEY_RANGES_SIZE_MAX_MB);
 }
 
-static bool explain_shard(struct operations_survey *survey, const struct shard_descriptor *shard,
+static bool explain_shard(struct operations_view *view, const struct shard_descriptor *shard,
                           const struct operations_listener *to) {
     struct operations_plan plan;
-    const char *cause = evaluate_shard(survey, shard, &plan);
-    const struct shard_descriptor *right = catalog_merge_of(survey->operations->catalog, shard);
+    const char *cause = evaluate_shard(view, shard, &plan);
+    const struct shard_descriptor *right = catalog_merge_of(view->operations->catalog, shard);
     struct shard_recovery recovery;
     if (right != NULL && !shard_recovery_is_pending(shard, &recovery)) {
         cause = "merging";
-        operations__describe_merge(survey, right, plan.why, sizeof(plan.why));
-    } else if (cause == NULL && awaits_split(survey->operations, shard)) {
+        operations__describe_merge(view, right, plan.why, sizeof(plan.why));
+    } else if (cause == NULL && awaits_split(view->operations, shard)) {
         cause = "split";
         char size[UNITS_TEXT_SIZE];
-        const uint64_t mib = operations__shard(survey->operations, shard->id)->mib;
+        const uint64_t mib = operations__shard(view->operations, shard->id)->mib;
         (void)snprintf(plan.why, sizeof(plan.why),
                        "its size of %s exceeds ranges.size_max_mb; if this persists, run `shard "
                        "split` to see why",
@@ -174,11 +171,11 @@ struct summary {
     char example[OPERATIONS_TEXT_SIZE + 32];
 };
 
-static void summarise(struct operations_survey *survey, const struct shard_descriptor *shard,
+static void summarise(struct operations_view *view, const struct shard_descriptor *shard,
                       struct summary *self) {
     struct operations_plan plan;
     self->count++;
-    if (self->differ == PLANS_MAX || evaluate_shard(survey, shard, &plan) == NULL) { return; }
+    if (self->differ == PLANS_MAX || evaluate_shard(view, shard, &plan) == NULL) { return; }
     self->differ++;
     const uint32_t weight = 1U + (shard->target_count > 0) + 2U * plan.blocked;
     if (weight <= self->weight) { return; }
@@ -206,26 +203,25 @@ static bool explain_deleted(const struct operations *self, const struct catalog_
 }
 
 // Such a move is listed with its merge, and says nothing about the placement policy.
-static bool moves_only_to_merge(const struct operations_survey *survey,
+static bool moves_only_to_merge(const struct operations_view *view,
                                 const struct shard_descriptor *shard) {
     return shard->merge != SHARD_MERGE_NONE &&
            (shard->target_count > 0 || shard_descriptor_is_joint(shard)) &&
-           shard_margin(operations__tally_now(survey, shard)) >= 0;
+           shard_margin(operations__tally_now(view, shard)) >= 0;
 }
 
-static bool explain_keyspace(struct operations_survey *survey,
-                             const struct catalog_keyspace *keyspace,
+static bool explain_keyspace(struct operations_view *view, const struct catalog_keyspace *keyspace,
                              const struct operations_listener *to) {
-    const struct operations *self = survey->operations;
+    const struct operations *self = view->operations;
     if (catalog_keyspace_is_deleted(keyspace)) { return explain_deleted(self, keyspace, to); }
     struct summary summary = {0};
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
         if (operations__keyspace(self, shard) != keyspace) { continue; }
-        if (moves_only_to_merge(survey, shard)) {
+        if (moves_only_to_merge(view, shard)) {
             summary.count++;
         } else {
-            summarise(survey, shard, &summary);
+            summarise(view, shard, &summary);
         }
     }
     char why[LINE_SIZE];
@@ -239,10 +235,10 @@ static bool explain_keyspace(struct operations_survey *survey,
                                        OPERATIONS_KEYSPACE, keyspace->id, cause, why, false});
 }
 
-static void explain_keyspace_facts(const struct operations_survey *survey,
+static void explain_keyspace_facts(const struct operations_view *view,
                                    const struct catalog_keyspace *keyspace,
                                    const struct operations_listener *to) {
-    const struct operations *self = survey->operations;
+    const struct operations *self = view->operations;
     if (catalog_keyspace_is_deleted(keyspace)) { return; }
     operations_check_voters(self, keyspace, to);
     uint32_t exposed = 0;
@@ -251,8 +247,8 @@ static void explain_keyspace_facts(const struct operations_survey *survey,
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
         char text[OPERATIONS_TEXT_SIZE];
         if (operations__keyspace(self, shard) != keyspace) { continue; }
-        if (critical == NULL) { critical = operations__critical_region(survey, shard); }
-        if (operations__describe_exposure(survey, shard, text) && exposed++ == 0) {
+        if (critical == NULL) { critical = operations__critical_region(view, shard); }
+        if (operations__describe_exposure(view, shard, text) && exposed++ == 0) {
             to->fact(to->ctx, text);
         }
     }
@@ -267,15 +263,15 @@ static void explain_keyspace_facts(const struct operations_survey *survey,
     operations_check_policy(self, keyspace, to);
 }
 
-static void describe_exodus(struct operations_survey *survey, struct node_id node,
+static void describe_exodus(struct operations_view *view, struct node_id node,
                             char why[LINE_SIZE]) {
-    const struct catalog *catalog = survey->operations->catalog;
+    const struct catalog *catalog = view->operations->catalog;
     struct summary summary = {0};
     for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
         if (shard_descriptor_has_node(shard, node) ||
             shard_descriptor_target(shard, node) != NULL) {
-            summarise(survey, shard, &summary);
+            summarise(view, shard, &summary);
         }
     }
     (void)snprintf(why, LINE_SIZE, "%" PRIu32 " replica%s left%s", summary.count,
@@ -283,9 +279,9 @@ static void describe_exodus(struct operations_survey *survey, struct node_id nod
 }
 
 // Returns false for a node about which there is nothing to say. Plans only when it is `thorough`.
-static bool evaluate_node(struct operations_survey *survey, const struct operations_place *place,
+static bool evaluate_node(struct operations_view *view, const struct operations_place *place,
                           bool thorough, struct operations_difference *out, char why[LINE_SIZE]) {
-    const struct operations *self = survey->operations;
+    const struct operations *self = view->operations;
     const struct catalog_node *node = place->node;
     const struct operations_health *health = &operations__node(self, node->id)->health;
     const struct node_id *ends = operations__node(self, node->id)->bypasses;
@@ -314,7 +310,7 @@ static bool evaluate_node(struct operations_survey *survey, const struct operati
         if (node->state == CATALOG_NODE_LIVE) { out->cause = "disk"; }
         (void)snprintf(why, LINE_SIZE, "%" PRIu32 " replica%s left", place->holds,
                        plural(place->holds));
-        if (thorough) { describe_exodus(survey, node->id, why); }
+        if (thorough) { describe_exodus(view, node->id, why); }
     } else if (drained) {
         const uint32_t movable = place->alive ? health->movable : 0;
         out->done = !place->alive || health->movable == 0;
@@ -329,7 +325,7 @@ static bool evaluate_node(struct operations_survey *survey, const struct operati
             why, LINE_SIZE, "unreachable for %s; it will be declared dead after %s",
             units_format_duration((uint64_t)operations__silence_ns(self, node->id), silence),
             units_format_duration((uint64_t)operations__grace_ns(self, node), grace));
-    } else if (place->sick && place->alive) {
+    } else if (place->unhealthy && place->alive) {
         out->cause = "sick";
         (void)snprintf(why, LINE_SIZE, "%s", fault_text(health));
     } else {
@@ -338,11 +334,11 @@ static bool evaluate_node(struct operations_survey *survey, const struct operati
     return true;
 }
 
-static bool explain_node(struct operations_survey *survey, const struct operations_place *place,
+static bool explain_node(struct operations_view *view, const struct operations_place *place,
                          const struct operations_listener *to) {
     struct operations_difference difference;
     char why[LINE_SIZE];
-    return !evaluate_node(survey, place, true, &difference, why) ||
+    return !evaluate_node(view, place, true, &difference, why) ||
            to->difference(to->ctx, &difference);
 }
 
@@ -363,28 +359,28 @@ static void explain_node_facts(const struct operations *self, const struct opera
 }
 
 // Shards that only wait are reported with their node and their keyspace.
-static void explain_all(struct operations_survey *survey, const struct operations_listener *to) {
-    const struct catalog *catalog = survey->operations->catalog;
+static void explain_all(struct operations_view *view, const struct operations_listener *to) {
+    const struct catalog *catalog = view->operations->catalog;
     bool more = true;
-    for (uint32_t i = 0; i < survey->count && more; i++) {
-        more = explain_node(survey, &survey->places[i], to);
+    for (uint32_t i = 0; i < view->count && more; i++) {
+        more = explain_node(view, &view->places[i], to);
     }
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog) && more; i++) {
-        more = explain_keyspace(survey, catalog_keyspace_at(catalog, i), to);
+        more = explain_keyspace(view, catalog_keyspace_at(catalog, i), to);
     }
     for (uint32_t i = 0; i < catalog_shard_count(catalog) && more; i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
         if (shard->target_count == 0 && !shard_id_equal(shard->id, SHARD_CATALOG) &&
-            shard->merge == SHARD_MERGE_NONE && !awaits_split(survey->operations, shard)) {
+            shard->merge == SHARD_MERGE_NONE && !awaits_split(view->operations, shard)) {
             continue;
         }
-        more = explain_shard(survey, shard, to);
+        more = explain_shard(view, shard, to);
     }
 }
 
 void operations_explain(const struct operations *self, enum operations_subject subject, uint64_t id,
                         const struct operations_listener *listener) {
-    struct operations_survey *survey = operations__survey(self);
+    struct operations_view *view = operations__view(self);
     const struct shard_descriptor *absorbed =
         catalog_absorbed(self->catalog, (struct shard_id){id});
     if (subject == OPERATIONS_NODE &&
@@ -392,34 +388,32 @@ void operations_explain(const struct operations *self, enum operations_subject s
         listener->fact(listener->ctx,
                        "it was decommissioned and has given its place up for a new node");
     } else if (subject == OPERATIONS_NODE) {
-        const uint64_t node = operations__set_of(survey, (struct node_id){(uint32_t)id});
-        (void)explain_node(survey, &survey->places[operations__first(node)], listener);
-        explain_node_facts(self, &survey->places[operations__first(node)], listener);
+        const uint64_t node = operations__set_of(view, (struct node_id){(uint32_t)id});
+        (void)explain_node(view, &view->places[operations__first(node)], listener);
+        explain_node_facts(self, &view->places[operations__first(node)], listener);
     } else if (subject == OPERATIONS_KEYSPACE) {
-        (void)explain_keyspace(survey, catalog_keyspace_by_id(self->catalog, (uint32_t)id),
-                               listener);
-        explain_keyspace_facts(survey, catalog_keyspace_by_id(self->catalog, (uint32_t)id),
-                               listener);
+        (void)explain_keyspace(view, catalog_keyspace_by_id(self->catalog, (uint32_t)id), listener);
+        explain_keyspace_facts(view, catalog_keyspace_by_id(self->catalog, (uint32_t)id), listener);
     } else if (subject == OPERATIONS_SHARD && absorbed != NULL) {
         explain_absorbed(self, absorbed, listener);
     } else if (subject == OPERATIONS_SHARD) {
         const struct shard_descriptor *shard = catalog_shard(self->catalog, (struct shard_id){id});
-        (void)explain_shard(survey, shard, listener);
-        explain_shard_facts(survey, shard, listener);
+        (void)explain_shard(view, shard, listener);
+        explain_shard_facts(view, shard, listener);
     } else {
-        explain_all(survey, listener);
+        explain_all(view, listener);
     }
-    mem_free(survey);
+    mem_free(view);
 }
 
 // --- Remarks ------------------------------------------------------------------------------------
 
-static void remark_on_keyspaces(const struct operations_survey *survey,
+static void remark_on_keyspaces(const struct operations_view *view,
                                 const struct operations_listener *to) {
-    const struct catalog *catalog = survey->operations->catalog;
+    const struct catalog *catalog = view->operations->catalog;
     uint32_t nodes = 0;
-    for (uint32_t i = 0; i < survey->count; i++) {
-        const struct catalog_node *node = survey->places[i].node;
+    for (uint32_t i = 0; i < view->count; i++) {
+        const struct catalog_node *node = view->places[i].node;
         nodes += !catalog_node_departs(node) && node->state != CATALOG_NODE_DEAD;
     }
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
@@ -433,13 +427,13 @@ static void remark_on_keyspaces(const struct operations_survey *survey,
 }
 
 void operations_remark(const struct operations *self, const struct operations_listener *listener) {
-    struct operations_survey *survey = operations__survey(self);
-    for (uint32_t i = 0; i < survey->count; i++) {
-        const struct operations_place *place = &survey->places[i];
+    struct operations_view *view = operations__view(self);
+    for (uint32_t i = 0; i < view->count; i++) {
+        const struct operations_place *place = &view->places[i];
         const struct operations_health *health = &operations__node(self, place->node->id)->health;
         struct operations_difference difference;
         char why[LINE_SIZE];
-        if (evaluate_node(survey, place, false, &difference, why)) {
+        if (evaluate_node(view, place, false, &difference, why)) {
             operations__say(listener->fact, listener->ctx, "node %" PRIu64 ", %s: %s",
                             difference.id, difference.cause, why);
         } else if (place->alive && health->boot != 0 && place->state == CATALOG_NODE_LIVE &&
@@ -449,6 +443,6 @@ void operations_remark(const struct operations *self, const struct operations_li
                             place->refusal);
         }
     }
-    remark_on_keyspaces(survey, listener);
-    mem_free(survey);
+    remark_on_keyspaces(view, listener);
+    mem_free(view);
 }

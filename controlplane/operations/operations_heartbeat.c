@@ -31,7 +31,7 @@ static void encode_affinity(struct codec_writer *w, const struct operations_hear
 void operations_heartbeat_encode(struct codec_writer *w, const struct operations_heartbeat *self) {
     codec_put_varint(w, self->health.boot);
     codec_put_varint(w, self->health.free_percent);
-    codec_put_varint(w, self->health.sickness);
+    codec_put_varint(w, self->health.fault);
     codec_put_varint(w, self->health.leads);
     codec_put_varint(w, self->health.movable);
     codec_put_varint(w, self->health.replicas);
@@ -89,7 +89,7 @@ enum status operations_heartbeat_decode(struct slice body, struct operations_hea
     codec_reader_init(&r, body);
     out->health.boot = get_up_to(&r, UINT32_MAX);
     out->health.free_percent = get_up_to(&r, PERCENT_MAX);
-    out->health.sickness = (enum operations_sickness)get_up_to(&r, OPERATIONS_SICKNESS_COUNT - 1);
+    out->health.fault = (enum operations_fault)get_up_to(&r, OPERATIONS_FAULT_COUNT - 1);
     out->health.leads = get_up_to(&r, INT32_MAX);
     out->health.movable = get_up_to(&r, INT32_MAX);
     out->health.replicas = get_up_to(&r, INT32_MAX);

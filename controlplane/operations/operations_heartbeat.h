@@ -7,20 +7,21 @@
 #include "controlplane/catalog/catalog.h"
 #include "txn/heat/heat.h"
 
-enum operations_sickness {
-    OPERATIONS_WELL,
-    OPERATIONS_SICK_DISK,
-    OPERATIONS_SICK_LOOP,
-    OPERATIONS_SICK_CLOCK,
-    OPERATIONS_SICK_CORRUPT,
-    OPERATIONS_SICK_BALLAST,  // full, with no space for deletes
-    OPERATIONS_SICKNESS_COUNT
+// Why a node is unhealthy.
+enum operations_fault {
+    OPERATIONS_HEALTHY,
+    OPERATIONS_FAULT_DISK,
+    OPERATIONS_FAULT_LOOP,
+    OPERATIONS_FAULT_CLOCK,
+    OPERATIONS_FAULT_CORRUPT,
+    OPERATIONS_FAULT_BALLAST,  // full, with no space for deletes
+    OPERATIONS_FAULT_COUNT
 };
 
 struct operations_health {
     uint32_t boot;
     uint32_t free_percent;  // of the fuller of its disks
-    enum operations_sickness sickness;
+    enum operations_fault fault;
     uint32_t leads;     // shards of keyspaces
     uint32_t movable;   // groups that it leads and that have another voter, the catalog's too
     uint32_t replicas;  // that are open there, and its remnants
@@ -28,13 +29,13 @@ struct operations_health {
 
 // A node below its disk reserve reports that it is unhealthy and has no space.
 static inline bool operations_is_full(const struct operations_health *health) {
-    return health->sickness != OPERATIONS_WELL && health->free_percent == 0;
+    return health->fault != OPERATIONS_HEALTHY && health->free_percent == 0;
 }
 
 // Returns whether the node cannot be relied on to store entries.
 static inline bool operations_is_impaired(const struct operations_health *health) {
-    return health->sickness == OPERATIONS_SICK_DISK ||
-           health->sickness == OPERATIONS_SICK_CORRUPT || operations_is_full(health);
+    return health->fault == OPERATIONS_FAULT_DISK || health->fault == OPERATIONS_FAULT_CORRUPT ||
+           operations_is_full(health);
 }
 
 enum { OPERATIONS_SIZES_MAX = 64, OPERATIONS_STEPS_MAX = 8, OPERATIONS_STEP_SIZE = 160 };

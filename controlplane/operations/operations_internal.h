@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// operations_internal.h - what is remembered, the survey that a round begins with, and plans.
-// Invariants: a survey's nodes stand in the catalog's order, and a set of nodes is a mask of
-//             these positions; a survey is valid until the catalog changes.
+// operations_internal.h - the controller's state, its view of the cluster, and its plans.
+// Invariants: a view lists the nodes in the catalog's order, and a set of nodes is a mask of
+//             these positions; a view is valid until the catalog changes.
 #pragma once
 
 #include "controlplane/catalog/catalog_settings.h"
@@ -161,7 +161,7 @@ struct operations_shard *operations__find_shard(const struct operations *self, s
 void operations__steered(struct operations *self, const struct catalog_place_shard *place);
 int64_t operations__setting_ns(const struct operations *self, enum catalog_key key);
 int64_t operations__suspect_ns(const struct operations *self);
-// Returns 0 while this node has not been awake for long enough to judge.
+// Returns 0 while this node has not been awake for long enough to measure it.
 int64_t operations__silence_ns(const struct operations *self, struct node_id id);
 bool operations__is_alive(const struct operations *self, struct node_id id);
 bool operations__is_drained(const struct operations *self, const struct catalog_node *node);
@@ -175,7 +175,7 @@ const struct catalog_keyspace *operations__keyspace(const struct operations *sel
 void operations__observe_load(const struct operations *self, const struct shard_descriptor *shard,
                               struct operations_shard *known);
 void operations__hear_load(struct operations *self, struct operations_node *node,
-                           const struct operations_heartbeat *beat);
+                           const struct operations_heartbeat *heartbeat);
 // Returns whether this node leads the shard, and has measured its rate itself.
 bool operations__is_measured(const struct operations_shard *known);
 uint32_t operations__rate(const struct operations_shard *known);
@@ -197,7 +197,7 @@ bool operations__is_harmful(const struct operations *self, struct shard_id right
 
 // --- operations_leaders.c ---
 // Returns how long a reason to move a leader by load must last.
-int64_t operations__patience_ns(const struct operations *self);
+int64_t operations__hysteresis_ns(const struct operations *self);
 // Returns the positions in `nodes` of the fit voters in the shard's best leader region.
 uint64_t operations__best_leaders(const struct operations *self,
                                   const struct shard_descriptor *shard);
@@ -209,14 +209,14 @@ void operations__retire(const struct operations *self, struct catalog_retire *ou
 // operations_removed_home.c: returns the state of a deleted keyspace's grace period.
 enum operations_expiry operations__expiry(const struct operations *self,
                                           const struct catalog_keyspace *keyspace);
-// Says what a decommission means for the shard's keyspace, if that is a removed home, and returns
-// whether it is one. `told` is the last such home.
+// Returns whether the shard belongs to a removed home, and if so reports what a decommission means
+// for that home. `reported` is the last such home.
 struct operations_listener;
 bool operations__preview_removed_home(const struct operations *self,
-                                      const struct shard_descriptor *shard, uint32_t *told,
+                                      const struct shard_descriptor *shard, uint32_t *reported,
                                       const struct operations_listener *to);
 
-// --- operations_survey.c ---
+// --- operations_view.c ---
 enum { OPERATIONS_BY_SIZE, OPERATIONS_BY_NUMBER, OPERATIONS_RESOURCES };
 
 struct operations_place {
@@ -226,7 +226,7 @@ struct operations_place {
     uint32_t zone;                  // likewise
     uint32_t host;                  // likewise
     bool alive;
-    bool sick;
+    bool unhealthy;
     bool impaired;        // it adds to no safety margin
     bool full;            // replicas are to leave its disk
     const char *refusal;  // why it gets no replica; NULL = it may
@@ -235,7 +235,7 @@ struct operations_place {
     double use[OPERATIONS_RESOURCES];  // as if all that is ordered were done
 };
 
-struct operations_survey {
+struct operations_view {
     const struct operations *operations;
     uint32_t count;
     struct operations_place places[CATALOG_NODES_MAX];
@@ -254,21 +254,21 @@ static inline uint32_t operations__count(uint64_t set) {
 }
 
 // The caller frees it with mem_free.
-struct operations_survey *operations__survey(const struct operations *self);
+struct operations_view *operations__view(const struct operations *self);
 // The same without what the nodes hold, which takes a pass over all shards.
-struct operations_survey *operations__survey_nodes(const struct operations *self);
+struct operations_view *operations__view_of_nodes(const struct operations *self);
 // Returns the set of just this node; it is empty for a node that the catalog lacks.
-uint64_t operations__set_of(const struct operations_survey *survey, struct node_id id);
-uint64_t operations__members(const struct operations_survey *survey,
+uint64_t operations__set_of(const struct operations_view *view, struct node_id id);
+uint64_t operations__members(const struct operations_view *view,
                              const struct shard_descriptor *shard, enum shard_role role);
-struct shard_tally operations__tally(const struct operations_survey *survey, uint64_t voters);
-struct shard_tally operations__tally_now(const struct operations_survey *survey,
+struct shard_tally operations__tally(const struct operations_view *view, uint64_t voters);
+struct shard_tally operations__tally_now(const struct operations_view *view,
                                          const struct shard_descriptor *shard);
 // Returns the shard's share of a mean node.
-double operations__weight(const struct operations_survey *survey,
-                          const struct shard_descriptor *shard, uint32_t resource);
+double operations__weight(const struct operations_view *view, const struct shard_descriptor *shard,
+                          uint32_t resource);
 // Counts a move at both ends.
-void operations__count_move(struct operations_survey *survey, const struct shard_descriptor *shard,
+void operations__count_move(struct operations_view *view, const struct shard_descriptor *shard,
                             uint64_t members);
 
 // --- operations_desired.c ---
@@ -295,9 +295,9 @@ struct operations_score {
     uint32_t crowded;   // voters that share a zone
     uint32_t cohosted;  // voters that share a host
 };
-void operations__desired(const struct operations_survey *survey,
-                         const struct shard_descriptor *shard, struct operations_desired *out);
-struct operations_score operations__score(struct operations_survey *survey,
+void operations__desired(const struct operations_view *view, const struct shard_descriptor *shard,
+                         struct operations_desired *out);
+struct operations_score operations__score(struct operations_view *view,
                                           const struct operations_desired *desired,
                                           uint64_t voters);
 // Compares only the terms that say which failures the shard survives.
@@ -308,31 +308,30 @@ int operations__compare(struct operations_score a, struct operations_score b);
 enum { OPERATIONS_DOMAINS_MIN = 3 };  // a majority survives the loss of one of so many
 // Returns the nodes in the regions of a policy's list, except decommissioned ones. An empty list
 // stands for all regions.
-uint64_t operations__nodes_in(const struct operations_survey *survey, const char *regions);
+uint64_t operations__nodes_in(const struct operations_view *view, const char *regions);
 // Returns a node's failure domain, as the position of the first node in it.
-uint32_t operations__domain_of(const struct operations_survey *survey, uint32_t node,
+uint32_t operations__domain_of(const struct operations_view *view, uint32_t node,
                                enum catalog_survive survive);
 // Returns over how many nodes, zones or regions a set of nodes is spread.
-uint32_t operations__domain_count(const struct operations_survey *survey, uint64_t nodes,
+uint32_t operations__domain_count(const struct operations_view *view, uint64_t nodes,
                                   enum catalog_survive survive);
 // Returns whether the loss of one such domain would cost the shard its quorum.
-bool operations__is_exposed(const struct operations_survey *survey,
+bool operations__is_exposed(const struct operations_view *view,
                             const struct shard_descriptor *shard, enum catalog_survive survive);
 // Returns what `auto` means on these nodes.
-enum catalog_survive operations__widest_goal(const struct operations_survey *survey,
-                                             uint64_t nodes);
+enum catalog_survive operations__widest_goal(const struct operations_view *view, uint64_t nodes);
 // Returns a node of the region whose loss would stop the shard, if the keyspace may use enough
 // regions to avoid that; otherwise NULL.
-const struct catalog_node *operations__critical_region(const struct operations_survey *survey,
+const struct catalog_node *operations__critical_region(const struct operations_view *view,
                                                        const struct shard_descriptor *shard);
 // Returns the keyspace with the widest explicit survival goal, which the catalog has to meet
 // too; NULL if there is none.
 const struct catalog_keyspace *operations__strictest(const struct catalog *catalog);
 // Returns whether the shard's voters violate a survival goal other than `auto`.
-bool operations__violates_goal(const struct operations_survey *survey,
+bool operations__violates_goal(const struct operations_view *view,
                                const struct shard_descriptor *shard);
 // Describes the loss that the shard should survive and would not. Returns false if there is none.
-bool operations__describe_exposure(const struct operations_survey *survey,
+bool operations__describe_exposure(const struct operations_view *view,
                                    const struct shard_descriptor *shard,
                                    char out[OPERATIONS_TEXT_SIZE]);
 
@@ -340,18 +339,17 @@ bool operations__describe_exposure(const struct operations_survey *survey,
 // Returns how many of a shard's voters one failure domain may hold.
 uint32_t operations__bound(uint32_t voters);
 // Returns how many of the nodes exceed that bound on their hosts.
-uint32_t operations__stacked(const struct operations_survey *survey, uint64_t nodes,
-                             uint32_t voters);
+uint32_t operations__stacked(const struct operations_view *view, uint64_t nodes, uint32_t voters);
 // Returns how many voters exceed it in the best placement on these nodes.
-uint32_t operations__least_stacked(const struct operations_survey *survey, uint64_t nodes,
+uint32_t operations__least_stacked(const struct operations_view *view, uint64_t nodes,
                                    uint32_t voters);
 // Returns whether the nodes are on at least three hosts.
-bool operations__has_enough_hosts(const struct operations_survey *survey, uint64_t nodes);
+bool operations__has_enough_hosts(const struct operations_view *view, uint64_t nodes);
 // Returns a node of the host that holds a quorum of several voters, or NULL.
-const struct catalog_node *operations__critical_host(const struct operations_survey *survey,
+const struct catalog_node *operations__critical_host(const struct operations_view *view,
                                                      uint64_t voters);
 // Writes "a quorum on host NAME". Returns false if there is no such host.
-bool operations__describe_critical_host(const struct operations_survey *survey, uint64_t voters,
+bool operations__describe_critical_host(const struct operations_view *view, uint64_t voters,
                                         char *out, size_t size);
 
 // --- operations_plan.c ---
@@ -365,12 +363,12 @@ struct operations_plan {
     char why[OPERATIONS_TEXT_SIZE];
 };
 // Plans for a shard without targets.
-void operations__plan(struct operations_survey *survey, const struct shard_descriptor *shard,
+void operations__plan(struct operations_view *view, const struct shard_descriptor *shard,
                       struct operations_plan *out);
 
 // --- operations_balance.c ---
 // Returns the shard of the window whose move pays best, with its plan; NULL when none pays.
-const struct shard_descriptor *operations__balance(struct operations_survey *survey,
+const struct shard_descriptor *operations__balance(struct operations_view *view,
                                                    const struct catalog_steer *ordered,
                                                    struct operations_plan *out);
 bool operations__is_ordered(const struct catalog_steer *steer, struct shard_id shard);
@@ -378,7 +376,7 @@ bool operations__is_ordered(const struct catalog_steer *steer, struct shard_id s
 // --- operations_controller.c ---
 struct operations_round {
     struct operations *operations;
-    struct operations_survey *survey;
+    struct operations_view *view;
     struct operations_orders *orders;
 };
 // Orders the plan's members. A plan without any cancels the shard's move and planned merge.
@@ -390,10 +388,10 @@ int64_t operations__grace_ns(const struct operations *self, const struct catalog
 // --- operations_merge.c ---
 void operations__forget_merges(struct operations *self);
 void operations__advance_merges(const struct operations_round *round);
-NODISCARD enum status operations__check_merge(const struct operations_survey *survey,
+NODISCARD enum status operations__check_merge(const struct operations_view *view,
                                               const struct shard_descriptor *right,
                                               struct err *err);
-void operations__describe_merge(const struct operations_survey *survey,
+void operations__describe_merge(const struct operations_view *view,
                                 const struct shard_descriptor *right, char *out, size_t size);
 
 // --- operations_cold.c ---
@@ -412,7 +410,7 @@ void operations__say(void (*listener)(void *ctx, const char *text), void *ctx, c
 //             Learners outside present and former read regions are the operator's.
 // See:        docs/how-to/placement.md; tests/unit/controlplane/operations
 
-// Sets of nodes, as in a survey.
+// Sets of nodes, as in a view.
 struct operations_readers {
     const char *regions;  // as in the policy
     uint64_t nodes;       // in a read region
@@ -421,21 +419,21 @@ struct operations_readers {
     uint64_t takers;      // of `fit`, may get one
 };
 
-struct operations_readers operations__readers(const struct operations_survey *survey,
+struct operations_readers operations__readers(const struct operations_view *view,
                                               const struct shard_descriptor *shard);
 // Returns all nodes that share a region with one of `nodes`.
-uint64_t operations__regions_of(const struct operations_survey *survey, uint64_t nodes);
+uint64_t operations__regions_of(const struct operations_view *view, uint64_t nodes);
 // Returns the learners that the shard should have next to `voters`.
-uint64_t operations__choose_learners(const struct operations_survey *survey,
+uint64_t operations__choose_learners(const struct operations_view *view,
                                      const struct shard_descriptor *shard,
                                      const struct operations_desired *desired, uint64_t voters);
 // Returns whether a read region has no fit replica. If so, sets `why` and `unknown_region`.
-bool operations__lacks_reader(const struct operations_survey *survey,
+bool operations__lacks_reader(const struct operations_view *view,
                               const struct shard_descriptor *shard, struct operations_plan *out);
 // Names the replica that serves each read region.
-void operations__explain_readers(const struct operations_survey *survey,
+void operations__explain_readers(const struct operations_view *view,
                                  const struct shard_descriptor *shard,
                                  const struct operations_listener *to);
 // Warns of the read regions that lose their replicas when `nodes` are drained or decommissioned.
-void operations__preview_readers(const struct operations_survey *survey, uint64_t nodes,
+void operations__preview_readers(const struct operations_view *view, uint64_t nodes,
                                  bool are_leaving, const struct operations_listener *to);

@@ -38,7 +38,7 @@ void operations_tolerate_fault(struct operations *self, bool tolerates) {
 static bool relieves_full_disk(const struct operations *self, const struct catalog_node *node) {
     const struct operations_health *health = operations_health_of(self, node->id);
     return operations_is_full(&operations__node(self, self->self)->health) && health != NULL &&
-           !operations_is_full(health) && health->sickness != OPERATIONS_SICK_CLOCK &&
+           !operations_is_full(health) && health->fault != OPERATIONS_FAULT_CLOCK &&
            !operations__is_drained(self, node);
 }
 
@@ -52,7 +52,7 @@ bool operations_avoids_leading(const struct operations *self) {
         if (relieves_full_disk(self, catalog_node_at(self->catalog, i))) { return true; }
     }
     if (self->tolerates_fault ||
-        operations__node(self, self->self)->health.sickness == OPERATIONS_WELL) {
+        operations__node(self, self->self)->health.fault == OPERATIONS_HEALTHY) {
         return false;
     }
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
@@ -216,7 +216,7 @@ static bool is_settled(const struct operations *self) {
            operations__setting_ns(self, CATALOG_KEY_PLACEMENT_SETTLE_MS);
 }
 
-int64_t operations__patience_ns(const struct operations *self) {
+int64_t operations__hysteresis_ns(const struct operations *self) {
     return operations__setting_ns(self, CATALOG_KEY_RANGES_BUSY_MS) / 2;
 }
 
@@ -224,7 +224,7 @@ int64_t operations__patience_ns(const struct operations *self) {
 static bool yields_to_load(const struct operations *self, const struct shard_descriptor *shard,
                            const struct operations_shard *known) {
     return !rests(self, shard, known) ||
-           self->now_ns - known->led_ns >= 2 * operations__patience_ns(self);
+           self->now_ns - known->led_ns >= 2 * operations__hysteresis_ns(self);
 }
 
 // --- By affinity
@@ -251,8 +251,8 @@ static void gather(struct operations *self, const struct operations_replicas *re
         const struct operations_shard *known = &self->shards[i];
         const struct node_id host = known->affinity.host;
         if (!known->led_here || host.v == 0 || node_id_equal(host, self->self) ||
-            self->now_ns - known->affinity.host_ns < operations__patience_ns(self) ||
-            self->now_ns - known->led_ns < operations__patience_ns(self)) {
+            self->now_ns - known->affinity.host_ns < operations__hysteresis_ns(self) ||
+            self->now_ns - known->led_ns < operations__hysteresis_ns(self)) {
             continue;
         }
         const struct shard_descriptor *shard = catalog_shard(self->catalog, known->id);
@@ -399,7 +399,7 @@ static void shed_load(struct operations *self, const struct operations_replicas 
         self->even_ns = self->now_ns;
         return;
     }
-    if (self->now_ns - self->even_ns < operations__patience_ns(self) ||
+    if (self->now_ns - self->even_ns < operations__hysteresis_ns(self) ||
         self->now_ns - self->shed_ns < SHED_EVERY_NS || !is_settled(self)) {
         return;
     }
@@ -463,8 +463,8 @@ static void even_out(struct operations *self, const struct operations_replicas *
 }
 
 void operations_lead(struct operations *self, const struct operations_replicas *replicas) {
-    const bool shy = operations_avoids_leading(self);
-    const bool balances = !shy && catalog_setting(self->catalog, CATALOG_KEY_LEADERS) != 0;
+    const bool avoids = operations_avoids_leading(self);
+    const bool balances = !avoids && catalog_setting(self->catalog, CATALOG_KEY_LEADERS) != 0;
     operations__find_groups(self);
     if (balances) {
         if (is_settled(self)) { gather(self, replicas); }
@@ -472,13 +472,13 @@ void operations_lead(struct operations *self, const struct operations_replicas *
     } else {
         self->even_ns = self->now_ns;
     }
-    if (!shy && (!balances || self->now_ns - self->handed_ns < OPERATIONS_SECOND)) { return; }
+    if (!avoids && (!balances || self->now_ns - self->handed_ns < OPERATIONS_SECOND)) { return; }
     struct quota quota = {0};
     for (uint32_t i = 0; i < self->shard_count; i++) {
         if (!self->shards[i].led_here) { continue; }
         const struct shard_descriptor *shard = catalog_shard(self->catalog, self->shards[i].id);
-        if (shard != NULL && shy) { give_away(self, replicas, shard); }
-        if (shard != NULL && !shy) { even_out(self, replicas, shard, &quota); }
+        if (shard != NULL && avoids) { give_away(self, replicas, shard); }
+        if (shard != NULL && !avoids) { even_out(self, replicas, shard, &quota); }
     }
     if (quota.by_region + quota.by_number > 0) { self->handed_ns = self->now_ns; }
 }

@@ -119,14 +119,14 @@ uint32_t operations_prominent(const struct operations *self,
     return count;
 }
 
-void operations_report_load(const struct operations *self, struct operations_heartbeat *beat) {
-    beat->has_load = true;
-    beat->load_split = self->load_split;
-    beat->load = (struct operations_load){.busy = rounded(self->busy.value),
-                                          .requests = rounded(self->requests.value),
-                                          .led_rate = rounded(self->led_rate)};
-    for (uint32_t i = 0; i < beat->size_count; i++) {
-        struct operations_size *item = &beat->sizes[i];
+void operations_report_load(const struct operations *self, struct operations_heartbeat *heartbeat) {
+    heartbeat->has_load = true;
+    heartbeat->load_split = self->load_split;
+    heartbeat->load = (struct operations_load){.busy = rounded(self->busy.value),
+                                               .requests = rounded(self->requests.value),
+                                               .led_rate = rounded(self->led_rate)};
+    for (uint32_t i = 0; i < heartbeat->size_count; i++) {
+        struct operations_size *item = &heartbeat->sizes[i];
         const struct operations_shard *known = operations__shard(self, item->shard);
         item->rate = operations__rate(known);
         memcpy(item->rates, known->meter.rates, sizeof(item->rates));
@@ -153,14 +153,14 @@ static double cost_us(const struct operations *self, const struct operations_loa
 }
 
 void operations__hear_load(struct operations *self, struct operations_node *node,
-                           const struct operations_heartbeat *beat) {
-    if (!beat->has_load) { return; }
-    node->load = beat->load;
+                           const struct operations_heartbeat *heartbeat) {
+    if (!heartbeat->has_load) { return; }
+    node->load = heartbeat->load;
     node->cost_us = cost_us(self, &node->load);
-    struct operations_shard *right = operations__find_shard(self, beat->load_split);
+    struct operations_shard *right = operations__find_shard(self, heartbeat->load_split);
     if (right != NULL) { right->affinity.split_by_load = true; }
-    for (uint32_t i = 0; i < beat->size_count; i++) {
-        const struct operations_size *item = &beat->sizes[i];
+    for (uint32_t i = 0; i < heartbeat->size_count; i++) {
+        const struct operations_size *item = &heartbeat->sizes[i];
         struct operations_shard *known = operations__find_shard(self, item->shard);
         if (known == NULL || item->epoch == 0 || item->epoch < known->report.epoch) { continue; }
         known->report = (struct operations_report){item->epoch, node->reported_ns, item->size,

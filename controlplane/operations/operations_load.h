@@ -34,7 +34,7 @@ struct node_id operations_spare_voter(const struct operations *self,
 // Returns whether a split by load would separate keys that commit together: the shard is led with
 // its partners, or a recent split of it proved harmful.
 bool operations_blocks_split(const struct operations *self, struct shard_id shard);
-// Tells the other nodes that this boundary may be removed again if it proves harmful.
+// Reports to the other nodes that this boundary may be removed again if it proves harmful.
 void operations_note_load_split(struct operations *self, struct shard_id right);
 
 // --- Measuring
@@ -58,7 +58,7 @@ uint32_t operations_prominent(const struct operations *self,
 // Returns whether leading two shards like this one on two nodes would relieve neither.
 bool operations_needs_partner(const struct operations *self, struct shard_id shard);
 // Adds the load to a heartbeat whose `sizes` have their shard, size, epoch and partner.
-void operations_report_load(const struct operations *self, struct operations_heartbeat *beat);
+void operations_report_load(const struct operations *self, struct operations_heartbeat *heartbeat);
 
 // --- History
 // Request rates by key range over time, with splits and merges.

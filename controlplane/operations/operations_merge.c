@@ -62,31 +62,31 @@ static bool is_moving(const struct shard_descriptor *shard) {
 }
 
 // Returns the members that the shard will have once its move is complete.
-static uint64_t destination(const struct operations_survey *survey,
+static uint64_t destination(const struct operations_view *view,
                             const struct shard_descriptor *shard, enum shard_role role) {
-    if (shard->target_count == 0) { return operations__members(survey, shard, role); }
+    if (shard->target_count == 0) { return operations__members(view, shard, role); }
     uint64_t set = 0;
     for (uint32_t i = 0; i < shard->target_count; i++) {
         if (shard->targets[i].role != role) { continue; }
-        set |= operations__set_of(survey, shard->targets[i].node);
+        set |= operations__set_of(view, shard->targets[i].node);
     }
     return set;
 }
 
 // Plans to give `shard` the members of `model`. The cause is NONE if it has them.
-static void follow(const struct operations_survey *survey, const struct shard_descriptor *shard,
+static void follow(const struct operations_view *view, const struct shard_descriptor *shard,
                    const struct shard_descriptor *model, struct operations_plan *out) {
-    const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
-    const uint64_t learners = operations__members(survey, shard, SHARD_LEARNER);
-    *out = (struct operations_plan){.voters = destination(survey, model, SHARD_VOTER),
-                                    .learners = destination(survey, model, SHARD_LEARNER)};
+    const uint64_t voters = operations__members(view, shard, SHARD_VOTER);
+    const uint64_t learners = operations__members(view, shard, SHARD_LEARNER);
+    *out = (struct operations_plan){.voters = destination(view, model, SHARD_VOTER),
+                                    .learners = destination(view, model, SHARD_LEARNER)};
     if (out->voters == voters && out->learners == learners) { return; }
     out->cause = OPERATIONS_CAUSE_MERGE;
     out->blocked = true;
     const uint64_t members = out->voters | out->learners;
     bool busy = false;
     for (uint64_t rest = members & ~(voters | learners); rest != 0; rest &= rest - 1) {
-        const struct operations_place *place = &survey->places[operations__first(rest)];
+        const struct operations_place *place = &view->places[operations__first(rest)];
         busy = busy || place->incoming >= OPERATIONS_INCOMING_MAX;
         if (place->refusal == NULL) { continue; }
         (void)snprintf(out->why, sizeof(out->why), "node %" PRIu32 " cannot receive a replica: %s",
@@ -95,8 +95,8 @@ static void follow(const struct operations_survey *survey, const struct shard_de
     }
     if (operations__count(members) > SHARD_REPLICAS_MAX ||
         operations__count(out->voters) % 2 == 0 ||
-        !shard_margin_allows(operations__tally_now(survey, shard),
-                             operations__tally(survey, out->voters))) {
+        !shard_margin_allows(operations__tally_now(view, shard),
+                             operations__tally(view, out->voters))) {
         (void)snprintf(out->why, sizeof(out->why),
                        "shard %" PRIu64 " cannot safely take the members of shard %" PRIu64,
                        shard->id.v, model->id.v);
@@ -107,12 +107,11 @@ static void follow(const struct operations_survey *survey, const struct shard_de
     (void)snprintf(out->why, sizeof(out->why), "it is queued to move to the same nodes");
 }
 
-static bool needs_repair(const struct operations_survey *survey,
-                         const struct shard_descriptor *shard) {
+static bool needs_repair(const struct operations_view *view, const struct shard_descriptor *shard) {
     struct operations_desired desired;
-    operations__desired(survey, shard, &desired);
+    operations__desired(view, shard, &desired);
     for (uint32_t i = 0; i < shard->replica_count; i++) {
-        const uint64_t node = operations__set_of(survey, shard->replicas[i].node);
+        const uint64_t node = operations__set_of(view, shard->replicas[i].node);
         if (node == 0 || desired.unfit[operations__first(node)] > OPERATIONS_CAUSE_POLICY) {
             return true;
         }
@@ -126,9 +125,9 @@ static const struct shard_descriptor *left_of(const struct operations *self,
 }
 
 // Returns why the pair must not merge now, or NULL.
-static const char *obstacle(const struct operations_survey *survey,
+static const char *obstacle(const struct operations_view *view,
                             const struct shard_descriptor *right) {
-    const struct operations *self = survey->operations;
+    const struct operations *self = view->operations;
     const struct shard_descriptor *left = left_of(self, right);
     const struct shard_descriptor *next = catalog_right_neighbor(self->catalog, right);
     const struct catalog_keyspace *keyspace = operations__keyspace(self, right);
@@ -141,15 +140,15 @@ static const char *obstacle(const struct operations_survey *survey,
     if (left->merge == SHARD_MERGE_CEDED || (next != NULL && next->merge == SHARD_MERGE_CEDED)) {
         return "an adjacent merge must finish first";
     }
-    if (needs_repair(survey, left) || needs_repair(survey, right)) {
+    if (needs_repair(view, left) || needs_repair(view, right)) {
         return "a replica is on a dead, full or leaving node, and must be replaced first";
     }
     return NULL;
 }
 
-enum status operations__check_merge(const struct operations_survey *survey,
+enum status operations__check_merge(const struct operations_view *view,
                                     const struct shard_descriptor *right, struct err *err) {
-    const struct operations *self = survey->operations;
+    const struct operations *self = view->operations;
     const enum status st = catalog_plan_merge_check(self->catalog, right->id, right->epoch, err);
     if (st != STATUS_OK || right->merge != SHARD_MERGE_NONE) { return st; }
     const struct shard_descriptor *left = left_of(self, right);
@@ -161,17 +160,17 @@ enum status operations__check_merge(const struct operations_survey *survey,
                        "the merged shard would exceed ranges.size_max_mb and split again");
     }
     struct operations_plan plan;
-    follow(survey, right, left, &plan);
-    const char *why = obstacle(survey, right);
+    follow(view, right, left, &plan);
+    const char *why = obstacle(view, right);
     if (why == NULL && plan.blocked) { why = plan.why; }
     return why == NULL ? STATUS_OK : err_set(err, STATUS_FAILED_PRECONDITION, "%s", why);
 }
 
 enum status operations_check_merge(const struct operations *self,
                                    const struct shard_descriptor *right, struct err *err) {
-    struct operations_survey *survey = operations__survey(self);
-    const enum status st = operations__check_merge(survey, right, err);
-    mem_free(survey);
+    struct operations_view *view = operations__view(self);
+    const enum status st = operations__check_merge(view, right, err);
+    mem_free(view);
     return st;
 }
 
@@ -211,12 +210,14 @@ void operations_cede_answered(struct operations *self, struct shard_id shard, en
                    (const char *)detail.data);
 }
 
-void operations_add_refusals(const struct operations *self, struct operations_heartbeat *beat) {
-    for (uint32_t i = 0; i < self->merge_count && beat->step_count < OPERATIONS_STEPS_MAX; i++) {
+void operations_add_refusals(const struct operations *self,
+                             struct operations_heartbeat *heartbeat) {
+    for (uint32_t i = 0; i < self->merge_count && heartbeat->step_count < OPERATIONS_STEPS_MAX;
+         i++) {
         const struct operations_merge *merge = &self->merges[i];
         const bool current = merge->asking || self->now_ns < merge->retry_ns + REFUSAL_NS;
         if (merge->refusal[0] == '\0' || !current) { continue; }
-        struct operations_step *step = &beat->steps[beat->step_count++];
+        struct operations_step *step = &heartbeat->steps[heartbeat->step_count++];
         step->shard = merge->right;
         (void)snprintf(step->text, sizeof(step->text), "%s", merge->refusal);
     }
@@ -231,14 +232,14 @@ static void advance_planned(const struct operations_round *round,
     struct operations_merge *merge = find_or_add(self, right->id);
     if (merge->asking) { return; }
     struct operations_plan plan;
-    follow(round->survey, right, left, &plan);
+    follow(round->view, right, left, &plan);
     const bool moving = is_moving(left) || is_moving(right);
     if (moving || (plan.cause != OPERATIONS_CAUSE_NONE && !plan.blocked)) {
         merge->progress_ns = self->now_ns;
     }
     const bool overdue = self->now_ns - merge->progress_ns > BLOCKED_NS_MAX ||
                          self->now_ns - merge->planned_ns > PLANNED_NS_MAX;
-    if (obstacle(round->survey, right) != NULL || overdue) {
+    if (obstacle(round->view, right) != NULL || overdue) {
         operations__order(round, right, &(struct operations_plan){.cause = OPERATIONS_CAUSE_MERGE});
     } else if (!moving && plan.ready) {
         operations__order(round, right, &plan);
@@ -255,25 +256,24 @@ static uint64_t least_useful(uint64_t nodes, uint64_t alive) {
 // Replaces just enough voters of the right shard to put it on a live quorum of the left one.
 static void follow_quorum(const struct operations_round *round, const struct shard_descriptor *left,
                           const struct shard_descriptor *right) {
-    const struct operations_survey *survey = round->survey;
+    const struct operations_view *view = round->view;
     uint64_t alive = 0;
     uint64_t eligible = 0;
-    for (uint32_t i = 0; i < survey->count; i++) {
-        alive |= survey->places[i].alive ? operations__bit(i) : 0;
-        eligible |= survey->places[i].refusal == NULL ? operations__bit(i) : 0;
+    for (uint32_t i = 0; i < view->count; i++) {
+        alive |= view->places[i].alive ? operations__bit(i) : 0;
+        eligible |= view->places[i].refusal == NULL ? operations__bit(i) : 0;
     }
-    const uint64_t wanted = operations__members(survey, left, SHARD_VOTER) & alive;
-    const uint64_t before = operations__members(survey, right, SHARD_VOTER);
+    const uint64_t wanted = operations__members(view, left, SHARD_VOTER) & alive;
+    const uint64_t before = operations__members(view, right, SHARD_VOTER);
     uint64_t voters = before;
-    while (2 * operations__count(voters & wanted) <= operations__tally_now(survey, left).voters) {
+    while (2 * operations__count(voters & wanted) <= operations__tally_now(view, left).voters) {
         const uint64_t candidates = wanted & eligible & ~voters;
         if (candidates == 0 || (voters & ~wanted) == 0) { return; }
         voters &= ~least_useful(voters & ~wanted, alive);
         voters |= operations__bit(operations__first(candidates));
     }
     if (voters != before && operations__count(voters) % 2 == 1 &&
-        shard_margin_allows(operations__tally_now(survey, right),
-                            operations__tally(survey, voters))) {
+        shard_margin_allows(operations__tally_now(view, right), operations__tally(view, voters))) {
         const struct operations_plan plan = {.cause = OPERATIONS_CAUSE_MERGE, .voters = voters};
         operations__order(round, right, &plan);
     }
@@ -285,11 +285,11 @@ static void advance_ceded(const struct operations_round *round, const struct sha
                           const struct shard_descriptor *right) {
     if (is_moving(right)) { return; }
     struct operations_plan plan;
-    follow(round->survey, right, left, &plan);
+    follow(round->view, right, left, &plan);
     if (plan.ready) { operations__order(round, right, &plan); }
     if (!plan.blocked || is_moving(left) || left->merge != SHARD_MERGE_NONE) { return; }
     const uint32_t voters = operations__count(plan.voters);
-    follow(round->survey, left, right, &plan);
+    follow(round->view, left, right, &plan);
     if (plan.ready && operations__count(plan.voters) >= voters) {
         operations__order(round, left, &plan);
     } else if (catalog_merge_is_stalled(round->operations->catalog, right)) {
@@ -312,17 +312,17 @@ void operations__advance_merges(const struct operations_round *round) {
     }
 }
 
-void operations__describe_merge(const struct operations_survey *survey,
+void operations__describe_merge(const struct operations_view *view,
                                 const struct shard_descriptor *right, char *out, size_t size) {
-    const struct operations *self = survey->operations;
+    const struct operations *self = view->operations;
     const struct shard_descriptor *left = left_of(self, right);
     const bool ceded = right->merge == SHARD_MERGE_CEDED;
     struct operations_plan plan;
-    follow(survey, right, left, &plan);
+    follow(view, right, left, &plan);
     const char *why = ceded ? "waiting to be absorbed" : operations__step(self, right->id);
     const char *remedy = "";
-    if (shard_margin(operations__tally_now(survey, left)) < 0 ||
-        shard_margin(operations__tally_now(survey, right)) < 0) {
+    if (shard_margin(operations__tally_now(view, left)) < 0 ||
+        shard_margin(operations__tally_now(view, right)) < 0) {
         why = "one of them has lost its quorum";
     } else if (is_moving(left) || is_moving(right)) {
         why = operations__step(self, is_moving(right) ? right->id : left->id);

@@ -11,7 +11,7 @@
 #include <string.h>
 
 struct planner {
-    struct operations_survey *survey;
+    struct operations_view *view;
     const struct shard_descriptor *shard;
     struct operations_desired desired;
     struct shard_tally now;
@@ -22,7 +22,7 @@ struct planner {
     uint32_t culprit;             // position of the member that has it
 };
 
-// A set of voters, and what speaks against it; smaller is better.
+// A set of voters, and its drawbacks; smaller is better.
 struct choice {
     uint64_t voters;  // 0 = there is none
     uint32_t node;    // that it adds
@@ -33,19 +33,19 @@ struct choice {
 
 static void consider(const struct planner *self, uint64_t others, uint32_t node,
                      struct choice *best) {
-    const struct operations_place *place = &self->survey->places[node];
+    const struct operations_place *place = &self->view->places[node];
     const bool copies = ((self->voters | self->learners) & operations__bit(node)) == 0;
     struct choice next = {.voters = others | operations__bit(node), .node = node};
-    next.score = operations__score(self->survey, &self->desired, next.voters);
-    next.drawback = 4U * place->sick + copies;
+    next.score = operations__score(self->view, &self->desired, next.voters);
+    next.drawback = 4U * place->unhealthy + copies;
     next.drawback += 2U * (copies && place->incoming >= OPERATIONS_INCOMING_MAX);
     for (uint32_t r = 0; r < OPERATIONS_RESOURCES; r++) {
-        next.fill += place->use[r] / self->survey->mean[r];
+        next.fill += place->use[r] / self->view->mean[r];
     }
     int order = best->voters == 0 ? -1 : operations__compare(next.score, best->score);
     // An impaired voter adds no safety, so only the failure domains outrank a healthy disk.
     if (best->voters != 0 && operations__compare_safety(next.score, best->score) == 0 &&
-        place->impaired != self->survey->places[best->node].impaired) {
+        place->impaired != self->view->places[best->node].impaired) {
         order = place->impaired ? 1 : -1;
     }
     if (order == 0) { order = (int)next.drawback - (int)best->drawback; }
@@ -66,10 +66,10 @@ static uint64_t without_worst(const struct planner *self, uint64_t voters) {
     struct choice best = {0};
     for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
         const uint32_t at = operations__first(rest);
-        const struct operations_place *place = &self->survey->places[at];
+        const struct operations_place *place = &self->view->places[at];
         struct choice next = {.voters = voters & ~operations__bit(at)};
         if (!place->alive) { return next.voters; }
-        next.score = operations__score(self->survey, &self->desired, next.voters);
+        next.score = operations__score(self->view, &self->desired, next.voters);
         next.fill = place->use[OPERATIONS_BY_NUMBER];
         next.drawback = !place->impaired;
         int order = best.voters == 0 ? -1 : (int)next.drawback - (int)best.drawback;
@@ -94,7 +94,7 @@ static uint64_t with_unfit(const struct planner *self, uint64_t voters, uint32_t
         uint64_t set = with_cause(self, self->voters, (enum operations_cause)cause);
         for (; set != 0 && operations__count(voters) < count; set &= set - 1) {
             const uint32_t at = operations__first(set);
-            if (self->survey->places[at].state == CATALOG_NODE_DECOMMISSIONED) { continue; }
+            if (self->view->places[at].state == CATALOG_NODE_DECOMMISSIONED) { continue; }
             voters |= operations__bit(at);
         }
     }
@@ -106,7 +106,7 @@ static uint64_t with_unfit(const struct planner *self, uint64_t voters, uint32_t
 // outlast more.
 static uint64_t improved(const struct planner *self, uint64_t voters) {
     for (;;) {
-        const struct operations_score now = operations__score(self->survey, &self->desired, voters);
+        const struct operations_score now = operations__score(self->view, &self->desired, voters);
         struct choice best = {0};
         for (uint64_t rest = voters; rest != 0 && now.exposed + now.stacked + now.away > 0;
              rest &= rest - 1) {
@@ -115,7 +115,7 @@ static uint64_t improved(const struct planner *self, uint64_t voters) {
                 consider(self, others, operations__first(from), &best);
             }
         }
-        const bool healthy = !self->survey->places[best.node].impaired;
+        const bool healthy = !self->view->places[best.node].impaired;
         const int safety = operations__compare_safety(best.score, now);
         const bool better = safety != 0
                                 ? safety < 0
@@ -149,7 +149,7 @@ static uint64_t choose_voters(const struct planner *self) {
 
 static uint64_t choose_learners(const struct planner *self, uint64_t voters) {
     const uint64_t learners =
-        operations__choose_learners(self->survey, self->shard, &self->desired, voters);
+        operations__choose_learners(self->view, self->shard, &self->desired, voters);
     if (!self->desired.wants_learner || learners != 0 || operations__count(voters) > 1) {
         return learners;
     }
@@ -171,8 +171,8 @@ static void find_cause(struct planner *self) {
 // Says why the first of these nodes that lacks a replica gets none. Returns false if there is none.
 static bool explain_refusal(const struct planner *self, const char *lack, uint64_t nodes,
                             struct operations_plan *out) {
-    for (uint32_t i = 0; i < self->survey->count; i++) {
-        const struct operations_place *place = &self->survey->places[i];
+    for (uint32_t i = 0; i < self->view->count; i++) {
+        const struct operations_place *place = &self->view->places[i];
         const bool gone =
             place->state == CATALOG_NODE_DECOMMISSIONED || place->state == CATALOG_NODE_LEAVING;
         const bool takes = (self->desired.takers & operations__bit(i)) != 0;
@@ -195,7 +195,7 @@ static bool explain_refusal(const struct planner *self, const char *lack, uint64
 // have one.
 static bool explain_unknown_region(const struct planner *self, const char *lack,
                                    struct operations_plan *out) {
-    const struct operations *operations = self->survey->operations;
+    const struct operations *operations = self->view->operations;
     const struct catalog_keyspace *keyspace = operations__keyspace(operations, self->shard);
     if (keyspace == NULL) { return false; }
     const struct catalog_policy *policy = &keyspace->policy;
@@ -224,14 +224,12 @@ static void explain_lack(const struct planner *self, const char *lack,
 static void explain_hosts(const struct planner *self, const char *lack,
                           struct operations_plan *out) {
     const uint32_t count = self->desired.voters;
-    const uint32_t stacked = operations__stacked(self->survey, self->voters, count);
+    const uint32_t stacked = operations__stacked(self->view, self->voters, count);
     const uint64_t staying = self->voters & self->desired.eligible;
     uint64_t helpful = 0;
     for (uint64_t rest = self->desired.eligible & ~self->voters; rest != 0; rest &= rest - 1) {
         const uint64_t node = operations__bit(operations__first(rest));
-        if (operations__stacked(self->survey, staying | node, count) <= stacked) {
-            helpful |= node;
-        }
+        if (operations__stacked(self->view, staying | node, count) <= stacked) { helpful |= node; }
     }
     out->blocked = true;
     if (explain_refusal(self, lack, helpful, out)) { return; }
@@ -241,27 +239,27 @@ static void explain_hosts(const struct planner *self, const char *lack,
 // Says what is wrong with a shard for which there are no better members.
 static void explain_blocked(const struct planner *self, struct operations_plan *out) {
     const struct operations_score score =
-        operations__score(self->survey, &self->desired, self->voters);
+        operations__score(self->view, &self->desired, self->voters);
     char lack[OPERATIONS_TEXT_SIZE / 2];
     char quorum[OPERATIONS_TEXT_SIZE / 3];
     if (self->cause != OPERATIONS_CAUSE_NONE) {
         (void)snprintf(lack, sizeof(lack), "no node can take the place of node %" PRIu32,
-                       self->survey->places[self->culprit].node->id.v);
+                       self->view->places[self->culprit].node->id.v);
     } else if (self->now.voters < self->desired.voters) {
         (void)snprintf(lack, sizeof(lack), "%" PRIu32 " of %" PRIu32 " voters", self->now.voters,
                        self->desired.voters);
     } else if (!self->desired.pinned && score.exposed > 0) {
         (void)snprintf(lack, sizeof(lack), "it would not survive the loss of a %s",
                        catalog_survive_name(self->desired.survive));
-    } else if (operations__has_enough_hosts(self->survey, self->desired.eligible) &&
-               operations__describe_critical_host(self->survey, self->voters, quorum,
+    } else if (operations__has_enough_hosts(self->view, self->desired.eligible) &&
+               operations__describe_critical_host(self->view, self->voters, quorum,
                                                   sizeof(quorum))) {
         (void)snprintf(lack, sizeof(lack), "it has %s", quorum);
         explain_hosts(self, lack, out);
         return;
     } else if (self->desired.nowhere) {
         (void)snprintf(lack, sizeof(lack), "no node is in an allowed region");
-    } else if (!self->desired.pinned && operations__violates_goal(self->survey, self->shard)) {
+    } else if (!self->desired.pinned && operations__violates_goal(self->view, self->shard)) {
         out->blocked = true;
         (void)snprintf(out->why, sizeof(out->why),
                        "its survival goal needs at least 3 voters; see `keyspace alter`");
@@ -269,7 +267,7 @@ static void explain_blocked(const struct planner *self, struct operations_plan *
     } else if (!self->desired.rests && score.away > 0) {
         (void)snprintf(lack, sizeof(lack), "no voter is in the preferred leader region");
     } else {
-        out->blocked = operations__lacks_reader(self->survey, self->shard, out);
+        out->blocked = operations__lacks_reader(self->view, self->shard, out);
         if (!out->blocked) { out->cause = OPERATIONS_CAUSE_NONE; }
         return;
     }
@@ -282,9 +280,9 @@ static bool waits_for_host(const struct planner *self, struct operations_plan *o
     const uint32_t count = operations__count(out->voters);
     char quorum[OPERATIONS_TEXT_SIZE / 3];
     if (self->cause != OPERATIONS_CAUSE_LEAVING || self->now.alive < self->now.voters ||
-        operations__critical_host(self->survey, self->voters) != NULL ||
-        operations__least_stacked(self->survey, self->desired.eligible, count) > 0 ||
-        !operations__describe_critical_host(self->survey, out->voters, quorum, sizeof(quorum))) {
+        operations__critical_host(self->view, self->voters) != NULL ||
+        operations__least_stacked(self->view, self->desired.eligible, count) > 0 ||
+        !operations__describe_critical_host(self->view, out->voters, quorum, sizeof(quorum))) {
         return false;
     }
     char lack[OPERATIONS_TEXT_SIZE / 2];
@@ -295,12 +293,11 @@ static bool waits_for_host(const struct planner *self, struct operations_plan *o
 
 // Returns whether the change may be ordered now, and says why not.
 static bool may_begin(const struct planner *self, struct operations_plan *out) {
-    const struct shard_tally after = operations__tally(self->survey, out->voters);
-    const bool off = catalog_setting(self->survey->operations->catalog, CATALOG_KEY_REPAIR) == 0;
+    const struct shard_tally after = operations__tally(self->view, out->voters);
+    const bool off = catalog_setting(self->view->operations->catalog, CATALOG_KEY_REPAIR) == 0;
     bool leaves = false;
     for (uint64_t set = self->voters | self->learners; set != 0; set &= set - 1) {
-        leaves =
-            leaves || self->survey->places[operations__first(set)].state == CATALOG_NODE_LEAVING;
+        leaves = leaves || self->view->places[operations__first(set)].state == CATALOG_NODE_LEAVING;
     }
     out->blocked = true;
     if (off && !leaves) {
@@ -323,7 +320,7 @@ static bool may_begin(const struct planner *self, struct operations_plan *out) {
     out->blocked = false;
     uint64_t coming = (out->voters | out->learners) & ~(self->voters | self->learners);
     for (; coming != 0; coming &= coming - 1) {
-        const struct operations_place *place = &self->survey->places[operations__first(coming)];
+        const struct operations_place *place = &self->view->places[operations__first(coming)];
         if (place->incoming < OPERATIONS_INCOMING_MAX) { continue; }
         (void)snprintf(out->why, sizeof(out->why),
                        "node %" PRIu32 " is receiving %" PRIu32 " replica%s", place->node->id.v,
@@ -334,14 +331,14 @@ static bool may_begin(const struct planner *self, struct operations_plan *out) {
     return true;
 }
 
-void operations__plan(struct operations_survey *survey, const struct shard_descriptor *shard,
+void operations__plan(struct operations_view *view, const struct shard_descriptor *shard,
                       struct operations_plan *out) {
-    const struct operations *operations = survey->operations;
-    struct planner self = {.survey = survey,
+    const struct operations *operations = view->operations;
+    struct planner self = {.view = view,
                            .shard = shard,
-                           .now = operations__tally_now(survey, shard),
-                           .voters = operations__members(survey, shard, SHARD_VOTER),
-                           .learners = operations__members(survey, shard, SHARD_LEARNER)};
+                           .now = operations__tally_now(view, shard),
+                           .voters = operations__members(view, shard, SHARD_VOTER),
+                           .learners = operations__members(view, shard, SHARD_LEARNER)};
     *out = (struct operations_plan){.voters = self.voters, .learners = self.learners};
     // An initial member that has not registered gets as long as a silent one.
     const bool unknown = operations__count(self.voters) < self.now.voters;
@@ -350,8 +347,8 @@ void operations__plan(struct operations_survey *survey, const struct shard_descr
     if (self.voters == 0 || (unknown && operations->now_ns - operations->awake_ns < wait_ns)) {
         return;
     }
-    operations__desired(survey, shard, &self.desired);
-    self.fit_readers = operations__readers(survey, shard).fit;
+    operations__desired(view, shard, &self.desired);
+    self.fit_readers = operations__readers(view, shard).fit;
     find_cause(&self);
     out->cause = self.cause != OPERATIONS_CAUSE_NONE ? self.cause : OPERATIONS_CAUSE_POLICY;
     out->voters = choose_voters(&self);

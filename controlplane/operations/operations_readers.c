@@ -7,31 +7,30 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static uint64_t nodes_listed(const struct operations_survey *survey, const char *regions) {
-    return regions[0] != '\0' ? operations__nodes_in(survey, regions) : 0;
+static uint64_t nodes_listed(const struct operations_view *view, const char *regions) {
+    return regions[0] != '\0' ? operations__nodes_in(view, regions) : 0;
 }
 
-static uint64_t holders_of(const struct operations_survey *survey,
+static uint64_t holders_of(const struct operations_view *view,
                            const struct shard_descriptor *shard) {
-    return operations__members(survey, shard, SHARD_VOTER) |
-           operations__members(survey, shard, SHARD_LEARNER);
+    return operations__members(view, shard, SHARD_VOTER) |
+           operations__members(view, shard, SHARD_LEARNER);
 }
 
-static const struct operations_place *first_of(const struct operations_survey *survey,
-                                               uint64_t nodes) {
-    return &survey->places[operations__first(nodes)];
+static const struct operations_place *first_of(const struct operations_view *view, uint64_t nodes) {
+    return &view->places[operations__first(nodes)];
 }
 
-struct operations_readers operations__readers(const struct operations_survey *survey,
+struct operations_readers operations__readers(const struct operations_view *view,
                                               const struct shard_descriptor *shard) {
-    const struct catalog_keyspace *keyspace = operations__keyspace(survey->operations, shard);
+    const struct catalog_keyspace *keyspace = operations__keyspace(view->operations, shard);
     if (keyspace == NULL) { return (struct operations_readers){.regions = ""}; }
     struct operations_readers readers = {.regions = keyspace->policy.readers,
-                                         .nodes = nodes_listed(survey, keyspace->policy.readers),
+                                         .nodes = nodes_listed(view, keyspace->policy.readers),
                                          .former =
-                                             nodes_listed(survey, keyspace->policy.former_readers)};
+                                             nodes_listed(view, keyspace->policy.former_readers)};
     for (uint64_t rest = readers.nodes; rest != 0; rest &= rest - 1) {
-        const struct operations_place *place = first_of(survey, rest);
+        const struct operations_place *place = first_of(view, rest);
         const bool dead = place->state == CATALOG_NODE_DEAD;
         if (dead || place->state == CATALOG_NODE_LEAVING || place->full) { continue; }
         readers.fit |= operations__bit(operations__first(rest));
@@ -40,13 +39,13 @@ struct operations_readers operations__readers(const struct operations_survey *su
     return readers;
 }
 
-uint64_t operations__regions_of(const struct operations_survey *survey, uint64_t nodes) {
+uint64_t operations__regions_of(const struct operations_view *view, uint64_t nodes) {
     uint64_t regions = 0;
     for (; nodes != 0; nodes &= nodes - 1) {
-        regions |= operations__bit(first_of(survey, nodes)->region);
+        regions |= operations__bit(first_of(view, nodes)->region);
     }
-    for (uint32_t i = 0; i < survey->count && regions != 0; i++) {
-        if ((regions & operations__bit(survey->places[i].region)) != 0) {
+    for (uint32_t i = 0; i < view->count && regions != 0; i++) {
+        if ((regions & operations__bit(view->places[i].region)) != 0) {
             nodes |= operations__bit(i);
         }
     }
@@ -54,9 +53,9 @@ uint64_t operations__regions_of(const struct operations_survey *survey, uint64_t
 }
 
 // Removes the nodes of one region from a set that is not empty, and returns them.
-static uint64_t take_region(const struct operations_survey *survey, uint64_t *nodes) {
+static uint64_t take_region(const struct operations_view *view, uint64_t *nodes) {
     const uint64_t region =
-        *nodes & operations__regions_of(survey, operations__bit(operations__first(*nodes)));
+        *nodes & operations__regions_of(view, operations__bit(operations__first(*nodes)));
     *nodes &= ~region;
     return region;
 }
@@ -64,13 +63,13 @@ static uint64_t take_region(const struct operations_survey *survey, uint64_t *no
 // --- Planning ---
 
 // Returns the healthiest of the nodes, and of those the emptiest, as a set.
-static uint64_t best_of(const struct operations_survey *survey, uint64_t nodes) {
+static uint64_t best_of(const struct operations_view *view, uint64_t nodes) {
     uint64_t best = 0;
     uint32_t best_drawback = UINT32_MAX;
     double best_fill = 0;
     for (; nodes != 0; nodes &= nodes - 1) {
-        const struct operations_place *place = first_of(survey, nodes);
-        const uint32_t drawback = 4U * !place->alive + 2U * (place->impaired || place->sick) +
+        const struct operations_place *place = first_of(view, nodes);
+        const uint32_t drawback = 4U * !place->alive + 2U * (place->impaired || place->unhealthy) +
                                   (place->incoming >= OPERATIONS_INCOMING_MAX);
         const double fill = place->use[OPERATIONS_BY_SIZE];
         if (drawback < best_drawback || (drawback == best_drawback && fill < best_fill)) {
@@ -82,11 +81,11 @@ static uint64_t best_of(const struct operations_survey *survey, uint64_t nodes) 
     return best;
 }
 
-static uint64_t fit_learners(const struct operations_survey *survey,
+static uint64_t fit_learners(const struct operations_view *view,
                              const struct shard_descriptor *shard,
                              const struct operations_desired *desired) {
     uint64_t fit = 0;
-    uint64_t rest = operations__members(survey, shard, SHARD_LEARNER);
+    uint64_t rest = operations__members(view, shard, SHARD_LEARNER);
     for (; rest != 0; rest &= rest - 1) {
         const uint32_t at = operations__first(rest);
         if (desired->unfit[at] == OPERATIONS_CAUSE_NONE) { fit |= operations__bit(at); }
@@ -95,49 +94,49 @@ static uint64_t fit_learners(const struct operations_survey *survey,
 }
 
 // Adds one of the candidates for each of their regions that has no fit member yet.
-static uint64_t cover(const struct operations_survey *survey, uint64_t members, uint64_t fit,
+static uint64_t cover(const struct operations_view *view, uint64_t members, uint64_t fit,
                       uint64_t candidates) {
-    candidates &= ~operations__regions_of(survey, members & fit);
+    candidates &= ~operations__regions_of(view, members & fit);
     while (candidates != 0 && operations__count(members) < SHARD_REPLICAS_MAX) {
-        members |= best_of(survey, take_region(survey, &candidates));
+        members |= best_of(view, take_region(view, &candidates));
     }
     return members;
 }
 
-uint64_t operations__choose_learners(const struct operations_survey *survey,
+uint64_t operations__choose_learners(const struct operations_view *view,
                                      const struct shard_descriptor *shard,
                                      const struct operations_desired *desired, uint64_t voters) {
-    const struct operations_readers readers = operations__readers(survey, shard);
-    const uint64_t holders = holders_of(survey, shard);
-    uint64_t kept = fit_learners(survey, shard, desired) & ~voters;
+    const struct operations_readers readers = operations__readers(view, shard);
+    const uint64_t holders = holders_of(view, shard);
+    uint64_t kept = fit_learners(view, shard, desired) & ~voters;
     if (!desired->rests) { kept &= ~(readers.nodes | readers.former); }
     while (kept != 0 && operations__count(voters | kept) > SHARD_REPLICAS_MAX) {
         kept &= kept - 1;
     }
-    uint64_t members = cover(survey, voters | kept, readers.fit, readers.fit & holders);
-    if (voters == operations__members(survey, shard, SHARD_VOTER)) {
-        members = cover(survey, members, readers.fit, readers.takers);
+    uint64_t members = cover(view, voters | kept, readers.fit, readers.fit & holders);
+    if (voters == operations__members(view, shard, SHARD_VOTER)) {
+        members = cover(view, members, readers.fit, readers.takers);
     }
     return members & ~voters;
 }
 
 // --- Explanations ---
 
-bool operations__lacks_reader(const struct operations_survey *survey,
+bool operations__lacks_reader(const struct operations_view *view,
                               const struct shard_descriptor *shard, struct operations_plan *out) {
-    const struct operations_readers readers = operations__readers(survey, shard);
+    const struct operations_readers readers = operations__readers(view, shard);
     struct err err;
     if (readers.regions[0] == '\0') { return false; }
-    if (operations_check_regions(survey->operations->catalog, readers.regions, &err) != STATUS_OK) {
+    if (operations_check_regions(view->operations->catalog, readers.regions, &err) != STATUS_OK) {
         (void)snprintf(out->why, sizeof(out->why), "a read replica is missing; %.180s",
                        err.message);
         out->unknown_region = true;
         return true;
     }
-    const uint64_t holders = holders_of(survey, shard);
-    const uint64_t lacking = readers.nodes & ~operations__regions_of(survey, holders & readers.fit);
+    const uint64_t holders = holders_of(view, shard);
+    const uint64_t lacking = readers.nodes & ~operations__regions_of(view, holders & readers.fit);
     if (lacking == 0) { return false; }
-    const struct operations_place *place = first_of(survey, lacking);
+    const struct operations_place *place = first_of(view, lacking);
     if (operations__count(holders) >= SHARD_REPLICAS_MAX) {
         (void)snprintf(out->why, sizeof(out->why),
                        "read region %s has no replica; a shard can have at most %d",
@@ -151,43 +150,42 @@ bool operations__lacks_reader(const struct operations_survey *survey,
     return true;
 }
 
-void operations__explain_readers(const struct operations_survey *survey,
+void operations__explain_readers(const struct operations_view *view,
                                  const struct shard_descriptor *shard,
                                  const struct operations_listener *to) {
-    for (uint64_t rest = operations__readers(survey, shard).nodes; rest != 0;) {
-        const char *name = first_of(survey, rest)->node->region;
-        const uint64_t node =
-            best_of(survey, take_region(survey, &rest) & holders_of(survey, shard));
+    for (uint64_t rest = operations__readers(view, shard).nodes; rest != 0;) {
+        const char *name = first_of(view, rest)->node->region;
+        const uint64_t node = best_of(view, take_region(view, &rest) & holders_of(view, shard));
         if (node == 0) {
             operations__say(to->fact, to->ctx, "read region %s has no replica", name);
             continue;
         }
-        const bool votes = (node & operations__members(survey, shard, SHARD_VOTER)) != 0;
+        const bool votes = (node & operations__members(view, shard, SHARD_VOTER)) != 0;
         operations__say(to->fact, to->ctx, "read region %s has a %s on node %" PRIu32 "%s", name,
-                        votes ? "voter" : "learner", first_of(survey, node)->node->id.v,
-                        first_of(survey, node)->alive ? "" : ", which is unreachable");
+                        votes ? "voter" : "learner", first_of(view, node)->node->id.v,
+                        first_of(view, node)->alive ? "" : ", which is unreachable");
     }
 }
 
-void operations__preview_readers(const struct operations_survey *survey, uint64_t nodes,
+void operations__preview_readers(const struct operations_view *view, uint64_t nodes,
                                  bool are_leaving, const struct operations_listener *to) {
-    const struct catalog *catalog = survey->operations->catalog;
+    const struct catalog *catalog = view->operations->catalog;
     while (nodes != 0) {
-        const uint64_t going = take_region(survey, &nodes);
-        const uint64_t others = operations__regions_of(survey, going) & ~going;
+        const uint64_t going = take_region(view, &nodes);
+        const uint64_t others = operations__regions_of(view, going) & ~going;
         uint32_t count = 0;
         for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
             const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
-            const uint64_t holders = holders_of(survey, shard);
+            const uint64_t holders = holders_of(view, shard);
             if ((holders & going) == 0) { continue; }
-            const struct operations_readers readers = operations__readers(survey, shard);
+            const struct operations_readers readers = operations__readers(view, shard);
             const uint64_t left = (holders & readers.fit) | (are_leaving ? readers.takers : 0);
             count += (readers.nodes & going) != 0 && (left & others) == 0;
         }
         if (count == 0) { continue; }
         operations__say(to->fact, to->ctx,
                         "warning: %" PRIu32 " shard%s would have no replica in read region %s%s",
-                        count, plural(count), first_of(survey, going)->node->region,
+                        count, plural(count), first_of(view, going)->node->region,
                         are_leaving ? "" : " while the node is stopped");
     }
 }

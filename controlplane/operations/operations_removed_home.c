@@ -72,12 +72,12 @@ enum operations_expiry operations__expiry(const struct operations *self,
 }
 
 bool operations__preview_removed_home(const struct operations *self,
-                                      const struct shard_descriptor *shard, uint32_t *told,
+                                      const struct shard_descriptor *shard, uint32_t *reported,
                                       const struct operations_listener *to) {
     const struct catalog_keyspace *home = operations__keyspace(self, shard);
     if (home == NULL || !catalog_home_is_removed(home)) { return false; }
-    if (home->id == *told) { return true; }
-    *told = home->id;
+    if (home->id == *reported) { return true; }
+    *reported = home->id;
     if (is_only_copy(self, home)) {
         operations__say(to->blocker, to->ctx,
                         "the removed home %s may be the only complete copy; if it cannot move, run "

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The survey: for each node whether it may get replicas, and what it carries. Moves count at both
+// The cluster view: which nodes may get replicas, and the load of each. Moves count at both
 // ends from their order on, so that no two rounds fill the same gap.
 #include "controlplane/catalog/catalog_host.h"
 #include "controlplane/operations/operations_internal.h"
@@ -23,7 +23,7 @@ static const char *refusal_of(const struct operations *self, const struct catalo
     }
     if (known->health.boot == 0) { return "it has not reported its health yet"; }
     if (!known->hears_us) { return "it is unreachable at its peer address"; }
-    if (known->health.sickness == OPERATIONS_SICK_CLOCK) { return "its clock is out of sync"; }
+    if (known->health.fault == OPERATIONS_FAULT_CLOCK) { return "its clock is out of sync"; }
     if (operations_is_full(&known->health)) { return "its disk is full"; }
     if (known->health.free_percent <
         catalog_setting(self->catalog, CATALOG_KEY_DISKS_LOW_PERCENT)) {
@@ -32,50 +32,50 @@ static const char *refusal_of(const struct operations *self, const struct catalo
     return NULL;
 }
 
-static void add_place(struct operations_survey *survey, const struct catalog_node *node) {
-    const struct operations *self = survey->operations;
+static void add_place(struct operations_view *view, const struct catalog_node *node) {
+    const struct operations *self = view->operations;
     const struct operations_health *health = &operations__node(self, node->id)->health;
     const uint64_t full = catalog_setting(self->catalog, CATALOG_KEY_DISKS_FULL_PERCENT);
-    struct operations_place *place = &survey->places[survey->count];
+    struct operations_place *place = &view->places[view->count];
     *place = (struct operations_place){.node = node,
                                        .state = node->state,
-                                       .region = survey->count,
-                                       .zone = survey->count,
+                                       .region = view->count,
+                                       .zone = view->count,
                                        .alive = operations__is_alive(self, node->id),
-                                       .sick = health->sickness != OPERATIONS_WELL,
+                                       .unhealthy = health->fault != OPERATIONS_HEALTHY,
                                        .impaired = operations_is_impaired(health),
                                        .full = health->boot != 0 && health->free_percent < full,
                                        .refusal = refusal_of(self, node)};
-    for (uint32_t i = 0; i < survey->count; i++) {
-        const struct operations_place *other = &survey->places[i];
+    for (uint32_t i = 0; i < view->count; i++) {
+        const struct operations_place *other = &view->places[i];
         if (strcmp(other->node->region, node->region) != 0) { continue; }
         place->region = other->region;
         if (strcmp(other->node->zone, node->zone) == 0) { place->zone = other->zone; }
     }
-    survey->count++;
+    view->count++;
 }
 
-uint64_t operations__set_of(const struct operations_survey *survey, struct node_id id) {
-    for (uint32_t i = 0; i < survey->count; i++) {
-        if (node_id_equal(survey->places[i].node->id, id)) { return operations__bit(i); }
+uint64_t operations__set_of(const struct operations_view *view, struct node_id id) {
+    for (uint32_t i = 0; i < view->count; i++) {
+        if (node_id_equal(view->places[i].node->id, id)) { return operations__bit(i); }
     }
     return 0;
 }
 
-uint64_t operations__members(const struct operations_survey *survey,
+uint64_t operations__members(const struct operations_view *view,
                              const struct shard_descriptor *shard, enum shard_role role) {
     uint64_t set = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         if (shard->replicas[i].role != role) { continue; }
-        set |= operations__set_of(survey, shard->replicas[i].node);
+        set |= operations__set_of(view, shard->replicas[i].node);
     }
     return set;
 }
 
-struct shard_tally operations__tally(const struct operations_survey *survey, uint64_t voters) {
+struct shard_tally operations__tally(const struct operations_view *view, uint64_t voters) {
     struct shard_tally tally = {.voters = operations__count(voters)};
     for (; voters != 0; voters &= voters - 1) {
-        const struct operations_place *place = &survey->places[operations__first(voters)];
+        const struct operations_place *place = &view->places[operations__first(voters)];
         tally.alive += place->alive;
         tally.impaired += place->alive && place->impaired;
     }
@@ -83,10 +83,10 @@ struct shard_tally operations__tally(const struct operations_survey *survey, uin
 }
 
 // Counts an initial member that has never registered, too.
-struct shard_tally operations__tally_now(const struct operations_survey *survey,
+struct shard_tally operations__tally_now(const struct operations_view *view,
                                          const struct shard_descriptor *shard) {
     struct shard_tally tally =
-        operations__tally(survey, operations__members(survey, shard, SHARD_VOTER));
+        operations__tally(view, operations__members(view, shard, SHARD_VOTER));
     tally.voters = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         tally.voters += shard->replicas[i].role == SHARD_VOTER;
@@ -95,95 +95,95 @@ struct shard_tally operations__tally_now(const struct operations_survey *survey,
 }
 
 // A shard counts one MiB more than it has, so the sizes of nearly empty shards move nothing.
-static double amount_of(const struct operations_survey *survey,
-                        const struct shard_descriptor *shard, uint32_t resource) {
+static double amount_of(const struct operations_view *view, const struct shard_descriptor *shard,
+                        uint32_t resource) {
     if (shard_id_equal(shard->id, SHARD_CATALOG)) { return 0; }
     if (resource == OPERATIONS_BY_NUMBER) { return 1; }
-    return 1.0 + operations__shard(survey->operations, shard->id)->mib;
+    return 1.0 + operations__shard(view->operations, shard->id)->mib;
 }
 
-double operations__weight(const struct operations_survey *survey,
-                          const struct shard_descriptor *shard, uint32_t resource) {
-    return amount_of(survey, shard, resource) / survey->mean[resource];
+double operations__weight(const struct operations_view *view, const struct shard_descriptor *shard,
+                          uint32_t resource) {
+    return amount_of(view, shard, resource) / view->mean[resource];
 }
 
-static void add_use(struct operations_survey *survey, const struct shard_descriptor *shard,
+static void add_use(struct operations_view *view, const struct shard_descriptor *shard,
                     uint64_t set, double sign) {
     for (uint32_t r = 0; r < OPERATIONS_RESOURCES; r++) {
-        const double amount = sign * amount_of(survey, shard, r);
+        const double amount = sign * amount_of(view, shard, r);
         for (uint64_t rest = set; rest != 0; rest &= rest - 1) {
-            survey->places[operations__first(rest)].use[r] += amount;
+            view->places[operations__first(rest)].use[r] += amount;
         }
     }
 }
 
-static uint64_t holders_of(const struct operations_survey *survey,
+static uint64_t holders_of(const struct operations_view *view,
                            const struct shard_descriptor *shard) {
     uint64_t set = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
-        set |= operations__set_of(survey, shard->replicas[i].node);
+        set |= operations__set_of(view, shard->replicas[i].node);
     }
     return set;
 }
 
-static void count_incoming(struct operations_survey *survey, uint64_t set) {
+static void count_incoming(struct operations_view *view, uint64_t set) {
     for (; set != 0; set &= set - 1) {
-        survey->places[operations__first(set)].incoming++;
+        view->places[operations__first(set)].incoming++;
     }
 }
 
-void operations__count_move(struct operations_survey *survey, const struct shard_descriptor *shard,
+void operations__count_move(struct operations_view *view, const struct shard_descriptor *shard,
                             uint64_t members) {
-    const uint64_t holders = holders_of(survey, shard);
-    count_incoming(survey, members & ~holders);
-    add_use(survey, shard, holders & ~members, -1);
-    add_use(survey, shard, members & ~holders, 1);
+    const uint64_t holders = holders_of(view, shard);
+    count_incoming(view, members & ~holders);
+    add_use(view, shard, holders & ~members, -1);
+    add_use(view, shard, members & ~holders, 1);
 }
 
-static void add_shard(struct operations_survey *survey, const struct shard_descriptor *shard) {
-    const uint64_t holders = holders_of(survey, shard);
+static void add_shard(struct operations_view *view, const struct shard_descriptor *shard) {
+    const uint64_t holders = holders_of(view, shard);
     uint64_t targets = 0;
     uint64_t voters = 0;
     for (uint32_t i = 0; i < shard->target_count; i++) {
-        const uint64_t node = operations__set_of(survey, shard->targets[i].node);
+        const uint64_t node = operations__set_of(view, shard->targets[i].node);
         targets |= node;
         voters |= shard->targets[i].role == SHARD_VOTER ? node : 0;
     }
-    add_use(survey, shard, targets != 0 ? targets : holders, 1);
+    add_use(view, shard, targets != 0 ? targets : holders, 1);
     for (uint64_t set = holders | targets; set != 0; set &= set - 1) {
-        survey->places[operations__first(set)].holds++;
+        view->places[operations__first(set)].holds++;
     }
     // An order that stands still for want of a majority takes no turn from others.
-    if (targets == 0 || shard_margin(operations__tally_now(survey, shard)) < 0) { return; }
-    const uint64_t learners = operations__members(survey, shard, SHARD_LEARNER);
-    count_incoming(survey, (targets & ~holders) | (voters & learners));
+    if (targets == 0 || shard_margin(operations__tally_now(view, shard)) < 0) { return; }
+    const uint64_t learners = operations__members(view, shard, SHARD_LEARNER);
+    count_incoming(view, (targets & ~holders) | (voters & learners));
 }
 
-struct operations_survey *operations__survey_nodes(const struct operations *self) {
-    struct operations_survey *survey = mem_alloc(sizeof(*survey));
-    survey->operations = self;
+struct operations_view *operations__view_of_nodes(const struct operations *self) {
+    struct operations_view *view = mem_alloc(sizeof(*view));
+    view->operations = self;
     uint8_t hosts[CATALOG_NODES_MAX];
     catalog_hosts(self->catalog, hosts);
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
-        add_place(survey, catalog_node_at(self->catalog, i));
-        survey->places[i].host = hosts[i];
+        add_place(view, catalog_node_at(self->catalog, i));
+        view->places[i].host = hosts[i];
     }
-    return survey;
+    return view;
 }
 
-struct operations_survey *operations__survey(const struct operations *self) {
-    struct operations_survey *survey = operations__survey_nodes(self);
+struct operations_view *operations__view(const struct operations *self) {
+    struct operations_view *view = operations__view_of_nodes(self);
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
-        add_shard(survey, catalog_shard_at(self->catalog, i));
+        add_shard(view, catalog_shard_at(self->catalog, i));
     }
     for (uint32_t r = 0; r < OPERATIONS_RESOURCES; r++) {
         double total = 0;
         uint32_t live = 0;
-        for (uint32_t i = 0; i < survey->count; i++) {
-            total += survey->places[i].use[r];
-            live += survey->places[i].state == CATALOG_NODE_LIVE;
+        for (uint32_t i = 0; i < view->count; i++) {
+            total += view->places[i].use[r];
+            live += view->places[i].state == CATALOG_NODE_LIVE;
         }
-        survey->mean[r] = total > 0 && live > 0 ? total / live : 1;
+        view->mean[r] = total > 0 && live > 0 ? total / live : 1;
     }
-    return survey;
+    return view;
 }

@@ -145,8 +145,8 @@ TEST(test_a_replica_that_cannot_open_makes_its_node_unhealthy) {
     fleet_run(fleet, SETTLE_MS);
     assert_null(fleet_replica(fleet, 3, SHARD));
     const struct node_id node = {3};
-    assert_int_equal(node_core_health_of(fleet->nodes[1].core, node).sickness,
-                     OPERATIONS_SICK_CORRUPT);
+    assert_int_equal(node_core_health_of(fleet->nodes[1].core, node).fault,
+                     OPERATIONS_FAULT_CORRUPT);
 
     assert_int_equal(fleet_join(fleet, 1), 4);
     fleet_run(fleet, SETTLE_MS);
@@ -156,7 +156,7 @@ TEST(test_a_replica_that_cannot_open_makes_its_node_unhealthy) {
                 {SHARD}, 1, 3, {{{1}, SHARD_VOTER}, {{2}, SHARD_VOTER}, {{4}, SHARD_VOTER}}});
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
     fleet_run(fleet, 2 * SETTLE_MS);
-    assert_int_equal(node_core_health_of(fleet->nodes[1].core, node).sickness, OPERATIONS_WELL);
+    assert_int_equal(node_core_health_of(fleet->nodes[1].core, node).fault, OPERATIONS_HEALTHY);
     assert_int_equal(fleet_get(fleet, 3, KEY), 1);
 }
 
@@ -183,8 +183,8 @@ TEST(test_a_node_with_a_corrupt_data_store_reports_it_and_stops_leading) {
     report_corruption(leader.v);
     fleet_run(fleet, 5 * SETTLE_MS);
     assert_int_not_equal(frontiers(leader.v).role, RAFT_LEADER);
-    assert_int_equal(node_core_health_of(fleet->nodes[leader.v % 3 + 1].core, leader).sickness,
-                     OPERATIONS_SICK_CORRUPT);
+    assert_int_equal(node_core_health_of(fleet->nodes[leader.v % 3 + 1].core, leader).fault,
+                     OPERATIONS_FAULT_CORRUPT);
     assert_int_equal(fleet_get(fleet, leader.v, KEY), 1);
 }
 

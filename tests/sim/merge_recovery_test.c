@@ -287,9 +287,9 @@ TEST(test_rebuild_keeps_a_right_shard_without_its_left) {
 }
 
 static uint32_t unabsorbed(void) {
-    struct node_survey survey;
-    node_survey_all(fleet->nodes[1].core, &survey);
-    return survey.unabsorbed.count;
+    struct node_summary summary;
+    node_summary_take(fleet->nodes[1].core, &summary);
+    return summary.unabsorbed.count;
 }
 
 TEST(test_a_ceded_shard_without_its_left_serves_again) {

@@ -449,14 +449,14 @@ TEST(test_the_region_of_the_catalog_is_named) {
     fleet = fleet_create(1);
     fleet->region_size = 2;
     set(1, CATALOG_KEY_CATALOG_GROW_AFTER_MS, SECOND);
-    assert_null(node_survey_catalog_region(fleet_catalog(fleet, 1)));
+    assert_null(node_health_catalog_region(fleet_catalog(fleet, 1)));
     assert_int_equal(fleet_join(fleet, 1), 2);
     assert_int_equal(fleet_join(fleet, 1), 3);
-    AWAIT(node_survey_catalog_region(fleet_catalog(fleet, 1)) != NULL)
-    assert_string_equal(node_survey_catalog_region(fleet_catalog(fleet, 1)), "r0");
+    AWAIT(node_health_catalog_region(fleet_catalog(fleet, 1)) != NULL)
+    assert_string_equal(node_health_catalog_region(fleet_catalog(fleet, 1)), "r0");
     assert_int_equal(fleet_join(fleet, 1), 4);
     assert_int_equal(fleet_join(fleet, 1), 5);
-    AWAIT(node_survey_catalog_region(fleet_catalog(fleet, 1)) == NULL)
+    AWAIT(node_health_catalog_region(fleet_catalog(fleet, 1)) == NULL)
 }
 
 TEST(test_a_move_that_the_catalog_missed_leaves_a_healthy_shard) {

@@ -30,8 +30,8 @@ static void transfer_to_next_voter(struct node_core *core, struct replica *repli
     for (uint32_t i = 1; own != NULL && i < members->count; i++) {
         const struct node_id node =
             members->members[(own - members->members + i) % members->count].node;
-        const enum operations_sickness sickness = node_core_health_of(core, node).sickness;
-        if ((sickness == OPERATIONS_WELL || sickness == OPERATIONS_SICK_CORRUPT) &&
+        const enum operations_fault fault = node_core_health_of(core, node).fault;
+        if ((fault == OPERATIONS_HEALTHY || fault == OPERATIONS_FAULT_CORRUPT) &&
             replica_transfer(replica, node) == STATUS_OK) {
             return;
         }

@@ -80,9 +80,9 @@ void node_ready_advance(struct node_ready *self, struct node_core *core);
 // Invariants: a step looks at 1000 shards at most; no protocol depends on what it finds.
 // See:        docs/reference/metrics.md "Metrics"; tests/cluster/monitoring/metrics_test.py
 
-enum { NODE_SURVEY_STEP = 1000, NODE_SURVEY_NAMED = 5 };
+enum { NODE_SUMMARY_STEP = 1000, NODE_SUMMARY_NAMED = 5 };
 
-// Zeros stand for all that is well, or that only another node can see.
+// A field is zero if it shows no problem, or if only another node can see it.
 struct node_trouble {
     bool leaderless;
     bool is_behind;            // the replica here, or a member that its leader hears
@@ -92,16 +92,16 @@ struct node_trouble {
     uint64_t closed_age_us;    // of a closed timestamp that is behind its ceiling
 };
 
-void node_survey_shard(struct node_core *core, const struct node_hearing *hearing,
-                       const struct shard_descriptor *shard, struct node_trouble *out);
+void node_trouble_of(struct node_core *core, const struct node_hearing *hearing,
+                     const struct shard_descriptor *shard, struct node_trouble *out);
 
 struct node_shards {
     uint32_t count;
-    struct shard_id first[NODE_SURVEY_NAMED];
+    struct shard_id first[NODE_SUMMARY_NAMED];
 };
 
 // A pass over all shards of the catalog.
-struct node_survey {
+struct node_summary {
     uint64_t due_ns;
     uint32_t position;
     uint32_t leaders, followers, short_of_voters;
@@ -127,15 +127,15 @@ struct node_survey {
 
 // Continues the pass, and sets the gauges at its end. One begins each second, or less often
 // beyond 2500 shards. Returns true at the end; the result stays until the next pass begins.
-bool node_survey_step(struct node_survey *self, struct node_core *core, uint64_t now_ns);
+bool node_summary_step(struct node_summary *self, struct node_core *core, uint64_t now_ns);
 // Makes a whole pass at once, and sets no gauge.
-void node_survey_all(struct node_core *core, struct node_survey *out);
+void node_summary_take(struct node_core *core, struct node_summary *out);
 
 // In a cluster of several regions, returns one without which the catalog has no quorum, or NULL.
-const char *node_survey_catalog_region(const struct catalog *catalog);
+const char *node_health_catalog_region(const struct catalog *catalog);
 
 // --- Convergence
-// Whether all replicas have caught up, as far as this node can tell.
+// Whether all replicas have caught up, as far as this node knows.
 // Invariants: a step examines at most 1000 shards; no protocol depends on the result.
 // See:        docs/reference/logs.md "Conditions"; tests/cluster/monitoring/report_test.py
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Gauges hold counts and the largest lags, never a shard's name: 10 000 shards add no series.
-// `shard list --worst` asks node_survey_shard for the names.
+// `shard list --worst` asks node_trouble_of for the names.
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/health/node_health_internal.h"
@@ -41,8 +41,8 @@ static void survey_members(const struct replica *leader, uint64_t last,
     }
 }
 
-void node_survey_shard(struct node_core *core, const struct node_hearing *hearing,
-                       const struct shard_descriptor *shard, struct node_trouble *out) {
+void node_trouble_of(struct node_core *core, const struct node_hearing *hearing,
+                     const struct shard_descriptor *shard, struct node_trouble *out) {
     *out = (struct node_trouble){.leaderless = !node_health_is_led(core, hearing, shard)};
     const struct replica *replica = node_health_replica(core, shard);
     if (replica == NULL) { return; }
@@ -59,7 +59,7 @@ void node_survey_shard(struct node_core *core, const struct node_hearing *hearin
 }
 
 static void note(struct node_shards *self, struct shard_id shard) {
-    if (self->count < NODE_SURVEY_NAMED) { self->first[self->count] = shard; }
+    if (self->count < NODE_SUMMARY_NAMED) { self->first[self->count] = shard; }
     self->count++;
 }
 
@@ -89,7 +89,7 @@ static uint32_t voters_wanted(const struct catalog *catalog, const struct shard_
     return keyspace != NULL ? catalog_keyspace_voters(keyspace) : 0;
 }
 
-static void add_voters(struct node_survey *self, const struct shard_descriptor *shard,
+static void add_voters(struct node_summary *self, const struct shard_descriptor *shard,
                        uint32_t wanted, const struct node_hearing *hearing,
                        const struct disks *disks) {
     uint32_t voters = 0;
@@ -112,7 +112,7 @@ static void add_voters(struct node_survey *self, const struct shard_descriptor *
     }
 }
 
-static void add(struct node_survey *self, const struct replica *replica,
+static void add(struct node_summary *self, const struct replica *replica,
                 const struct node_trouble *trouble) {
     if (replica != NULL && replica_is_leader(replica)) {
         struct node_id nodes[RAFT_MEMBERS_MAX];
@@ -130,7 +130,7 @@ static void add(struct node_survey *self, const struct replica *replica,
 }
 
 // A staging keyspace is fenced under its own id, and has no clients.
-static void add_fence(struct node_survey *self, struct node_core *core,
+static void add_fence(struct node_summary *self, struct node_core *core,
                       const struct shard_descriptor *shard) {
     const struct command_fence *fence = apply_fence(node_host(core)->apply, shard->id);
     const uint32_t keyspace = shard_keyspace_of(bytes_slice(shard->start));
@@ -148,7 +148,7 @@ static uint64_t age_us(struct node_core *core, struct hlc_ts time) {
     return time.v != 0 ? excess(node_host_wall_us(core), hlc_wall_us(time)) : 0;
 }
 
-static void add_backups(struct node_survey *self, struct node_core *core,
+static void add_backups(struct node_summary *self, struct node_core *core,
                         const struct shard_descriptor *shard) {
     const struct command_backup status = apply_backup_status(node_host(core)->apply, shard->id);
     const uint64_t lag_us =
@@ -168,7 +168,7 @@ static bool is_unabsorbed(struct node_core *core, const struct replica *replica)
     return excess(node_host_wall_us(core), hlc_wall_us(ceded)) > CEDED_US_MAX;
 }
 
-static void publish(const struct node_survey *self) {
+static void publish(const struct node_summary *self) {
     metrics_set(METRIC_backup_lag_seconds, NULL, (int64_t)self->backup_lag_us * 1000);
     metrics_set(METRIC_backup_overdue_seconds, NULL, (int64_t)self->backup_overdue_us * 1000);
     metrics_set(METRIC_replicas, "leader", self->leaders);
@@ -182,7 +182,7 @@ static void publish(const struct node_survey *self) {
                 (int64_t)self->worst.closed_age_us * 1000);
 }
 
-static void advance(struct node_survey *self, struct node_core *core, uint32_t end) {
+static void advance(struct node_summary *self, struct node_core *core, uint32_t end) {
     const struct node_host *host = node_host(core);
     struct node_hearing hearing;
     struct disks disks;
@@ -193,7 +193,7 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
     while (self->position < end) {
         const struct shard_descriptor *shard = catalog_shard_at(host->catalog, self->position++);
         struct node_trouble trouble;
-        node_survey_shard(core, &hearing, shard, &trouble);
+        node_trouble_of(core, &hearing, shard, &trouble);
         const uint32_t wanted = voters_wanted(host->catalog, shard);
         const bool deleted = catalog_shard_is_deleted(host->catalog, shard);
         if (trouble.leaderless && node_health_is_electing(core, &hearing, shard)) {
@@ -217,13 +217,13 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
     }
 }
 
-bool node_survey_step(struct node_survey *self, struct node_core *core, uint64_t now_ns) {
+bool node_summary_step(struct node_summary *self, struct node_core *core, uint64_t now_ns) {
     const uint32_t count = catalog_shard_count(node_host(core)->catalog);
     if (self->position == 0) {
         if (now_ns < self->due_ns) { return false; }
-        *self = (struct node_survey){.due_ns = now_ns + max_u64(PASS_NS, count * PASS_NS_A_SHARD)};
+        *self = (struct node_summary){.due_ns = now_ns + max_u64(PASS_NS, count * PASS_NS_A_SHARD)};
     }
-    const uint32_t end = self->position + NODE_SURVEY_STEP;
+    const uint32_t end = self->position + NODE_SUMMARY_STEP;
     advance(self, core, end < count ? end : count);
     if (self->position < count) { return false; }
     publish(self);
@@ -231,8 +231,8 @@ bool node_survey_step(struct node_survey *self, struct node_core *core, uint64_t
     return true;
 }
 
-void node_survey_all(struct node_core *core, struct node_survey *out) {
-    *out = (struct node_survey){0};
+void node_summary_take(struct node_core *core, struct node_summary *out) {
+    *out = (struct node_summary){0};
     advance(out, core, catalog_shard_count(node_host(core)->catalog));
 }
 
@@ -246,7 +246,7 @@ static bool has_other_region(const struct catalog *catalog, const char *region) 
     return false;
 }
 
-const char *node_survey_catalog_region(const struct catalog *catalog) {
+const char *node_health_catalog_region(const struct catalog *catalog) {
     const struct shard_descriptor *group = catalog_shard(catalog, SHARD_CATALOG);
     const char *regions[SHARD_MEMBERS_MAX];
     uint32_t voters = 0;

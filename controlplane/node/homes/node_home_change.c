@@ -120,11 +120,11 @@ void node_home_change_init(struct node_home_change *self, struct node_core *core
          (restored->home_state == CATALOG_HOME_ONLY_COPY && !has_quorums(self, restored->id)))) {
         self->order.command.opened = restored->id;
     }
-    enter(self, self->removed.count > 0 ? NODE_HOME_SURVEY : NODE_HOME_COMMIT);
+    enter(self, self->removed.count > 0 ? NODE_HOME_QUERY : NODE_HOME_COMMIT);
 }
 
 // Also waits for initializing homes, because their opening would cancel the change.
-static bool is_surveyed(const struct node_home_change *self) {
+static bool has_all_reports(const struct node_home_change *self) {
     const struct shard_homes homes =
         catalog_siblings(node_host(self->core)->catalog, self->before.id);
     uint32_t pending = 0;
@@ -178,8 +178,8 @@ static void force_removal(struct node_home_change *self) {
     enter(self, NODE_HOME_COMMIT);
 }
 
-// A sale reduces the seller's own rights. A home that has lost those to an heir could thus sell
-// an inherited share again and again, unless it gets its own back with that share.
+// A decrement reduces the home's own rights. If those have gone to an heir, the home could spend an
+// inherited share again and again, unless it gets its own rights back with that share.
 static bool can_inherit(const struct node_home_change *self, uint32_t id) {
     const struct catalog *catalog = node_host(self->core)->catalog;
     const struct catalog_keyspace *home = catalog_keyspace_by_id(catalog, id);
@@ -214,7 +214,7 @@ static void start_draining(struct node_home_change *self) {
     }
 }
 
-static void end_survey(struct node_home_change *self) {
+static void end_query(struct node_home_change *self) {
     if (!decide(self)) { return; }
     if (self->removed.count == 0) {
         enter(self, NODE_HOME_COMMIT);
@@ -273,9 +273,9 @@ static void refuse_lagging(struct node_home_change *self) {
 }
 
 bool node_home_change_poll(struct node_home_change *self) {
-    if (self->phase == NODE_HOME_SURVEY) {
-        if (!is_surveyed(self) && now_ns(self) < self->wait_end_ns) { return false; }
-        end_survey(self);
+    if (self->phase == NODE_HOME_QUERY) {
+        if (!has_all_reports(self) && now_ns(self) < self->wait_end_ns) { return false; }
+        end_query(self);
     }
     if (self->phase != NODE_HOME_CATCH_UP && self->phase != NODE_HOME_DRAIN) { return true; }
     const uint32_t heir = find_heir(self);

@@ -52,7 +52,7 @@ void node_home_status_publish(struct node_core *core);
 
 // The phases from CATCH_UP to RECOUNT repeat for each home to be removed. Force skips them.
 enum node_home_phase {
-    NODE_HOME_SURVEY,    // waits for the status of all homes
+    NODE_HOME_QUERY,     // waits for the status of all homes
     NODE_HOME_CATCH_UP,  // waits for little lag; this and the count only avoid needless downtime
     NODE_HOME_COUNT,
     NODE_HOME_SEAL,

@@ -13,7 +13,7 @@ static bool is_healthy_peer(const struct node_core *core, struct node_id node) {
     if (node_id_equal(node, node_host(core)->id)) { return false; }
     const struct operations_health health = node_core_health_of(core, node);
     return health.boot != 0 && !operations_is_impaired(&health) &&
-           health.sickness != OPERATIONS_SICK_CLOCK;
+           health.fault != OPERATIONS_FAULT_CLOCK;
 }
 
 // Remembers the healthy peers during one check of all shards.

@@ -94,8 +94,8 @@ class RebuildTest(unittest.TestCase):
         accounts = balances(self.command(f"kv export t --at {keyspace['complete_until']}").stdout)
         self.assertEqual((len(accounts), sum(accounts)), (12, 0))
         self.assertRegex(self.command("shard show 16").stdout, "recovered unsafely at .* of node 1: fire")
-        told = "The cluster was recovered unsafely from node 1", "Node 2 was declared lost", "Node 3 was declared lost"
-        wait(lambda: all(text in self.command("report").stdout for text in told), 30, "the recovery in the report")
+        expected = "The cluster was recovered unsafely from node 1", "Node 2 was declared lost", "Node 3 was declared lost"
+        wait(lambda: all(text in self.command("report").stdout for text in expected), 30, "the recovery in the report")
         for node in self.cluster.nodes[1:]:
             node.start()
             wait(lambda: not node.alive, 30, "the end of a former peer")

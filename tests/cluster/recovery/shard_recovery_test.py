@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two of five real processes are lost for good, and the shards that lose their majority are recovered."""
+"""Two of five real processes are permanently lost, and the shards that lose their majority are recovered."""
 import json
 import pathlib
 import unittest
@@ -77,8 +77,8 @@ class RecoverTest(unittest.TestCase):
         load.check(self.cluster, self.cluster.nodes.index(self.node[1]))
         self.assertRegex(self.command("shard", "show", "16").stdout, "recovered unsafely at .* of node 3: fire")
         self.assertIn("shard.unsafe_recovery", "".join(node.log_text() for node in self.running()))
-        told = "Shard 17 was recovered unsafely from node 2", "Node 4 was declared lost", "Node 5 was declared lost"
-        wait(lambda: all(text in self.command("report").stdout for text in told), 30, "the recovery in the report")
+        expected = "Shard 17 was recovered unsafely from node 2", "Node 4 was declared lost", "Node 5 was declared lost"
+        wait(lambda: all(text in self.command("report").stdout for text in expected), 30, "the recovery in the report")
         self.assertIn("every shard has a quorum", self.recover("--gone", "4,5").stdout)
 
         # A lost node stops itself, also after a new node has taken its place.

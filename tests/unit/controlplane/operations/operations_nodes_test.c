@@ -63,13 +63,13 @@ TEST(test_operations_trust_the_other_voters_and_check_new_nodes) {
     assert_int_equal(world_state_of(world, 4), CATALOG_NODE_LIVE);
     assert_true(world_says(world, OPERATIONS_NODE, 4, "has not reported its health"));
     world->nodes[4].deaf_to = 0;
-    world->nodes[4].health.sickness = OPERATIONS_SICK_CLOCK;
+    world->nodes[4].health.fault = OPERATIONS_FAULT_CLOCK;
     assert_int_equal(world_state(world, 3, CATALOG_NODE_LEAVING), STATUS_OK);
     world_run(world, 60);
     assert_true(
         world_says(world, OPERATIONS_NODE, 3, "node 4 is not eligible: its clock is out of sync"));
     assert_int_equal(world_holds(world, 4), 0);
-    world->nodes[4].health.sickness = OPERATIONS_WELL;
+    world->nodes[4].health.fault = OPERATIONS_HEALTHY;
     world_run(world, 20);
     assert_int_equal(world_state_of(world, 3), CATALOG_NODE_DECOMMISSIONED);
     world_destroy(world);
@@ -198,15 +198,15 @@ TEST(test_operations_drain_lasts_until_the_next_boot) {
     world_destroy(world);
 }
 
-TEST(test_operations_sick_nodes_lead_only_where_all_are) {
+TEST(test_operations_unhealthy_nodes_lead_only_where_all_are) {
     struct world *world = settled("aaa", 9);
     for (uint32_t id = 1; id <= 3; id++) {
-        world->nodes[id].health.sickness = OPERATIONS_SICK_LOOP;
+        world->nodes[id].health.fault = OPERATIONS_FAULT_LOOP;
     }
     world_run(world, 3);
     assert_int_equal(world->handovers, 0);
     assert_false(operations_avoids_leading(world->nodes[2].operations));
-    world->nodes[3].health.sickness = OPERATIONS_WELL;
+    world->nodes[3].health.fault = OPERATIONS_HEALTHY;
     operations_tolerate_fault(world->nodes[2].operations, true);
     world_run(world, 2);
     assert_int_equal(world_leads(world, 1), 0);
@@ -221,11 +221,11 @@ TEST(test_operations_sick_nodes_lead_only_where_all_are) {
 // Regression: full or slow voters counted as healthy, so a drain could stop all writes.
 TEST(test_operations_drain_does_not_count_on_a_bad_disk) {
     struct world *world = settled("aaa", 3);
-    world->nodes[3].health.sickness = OPERATIONS_SICK_DISK;
+    world->nodes[3].health.fault = OPERATIONS_FAULT_DISK;
     world_run(world, 1);
     assert_int_equal(world_blockers(world, 2, CATALOG_NODE_DRAINED), 4);
     assert_int_equal(world_blockers(world, 3, CATALOG_NODE_DRAINED), 0);
-    world->nodes[3].health.sickness = OPERATIONS_SICK_CLOCK;  // it stores entries
+    world->nodes[3].health.fault = OPERATIONS_FAULT_CLOCK;  // it stores entries
     world_run(world, 1);
     assert_int_equal(world_blockers(world, 2, CATALOG_NODE_DRAINED), 0);
     world_destroy(world);
@@ -234,7 +234,7 @@ TEST(test_operations_drain_does_not_count_on_a_bad_disk) {
 TEST(test_operations_full_node_hands_over_even_to_slow_ones) {
     struct world *world = settled("aaa", 9);
     for (uint32_t id = 1; id <= 3; id++) {
-        world->nodes[id].health.sickness = OPERATIONS_SICK_DISK;
+        world->nodes[id].health.fault = OPERATIONS_FAULT_DISK;
     }
     world->nodes[1].health.free_percent = 0;
     world->nodes[2].health.free_percent = 0;
@@ -247,8 +247,8 @@ TEST(test_operations_full_node_hands_over_even_to_slow_ones) {
 
 TEST(test_operations_fewer_voters_drop_the_bad_disks) {
     struct world *world = settled("aaa", 3);
-    world->nodes[1].health.sickness = OPERATIONS_SICK_DISK;
-    world->nodes[3].health.sickness = OPERATIONS_SICK_DISK;
+    world->nodes[1].health.fault = OPERATIONS_FAULT_DISK;
+    world->nodes[3].health.fault = OPERATIONS_FAULT_DISK;
     assert_int_equal(world_alter(world, &(struct catalog_policy){.voters = 1}), STATUS_OK);
     world_run(world, 30);
     assert_int_equal(world_holds(world, 1) + world_holds(world, 3), 0);

@@ -458,11 +458,11 @@ TEST(test_operations_catalogue_replaces_a_lost_voter_at_once) {
 // Regression: a repair could prefer a slow disk to a healthy one.
 TEST(test_operations_repair_prefers_a_healthy_disk) {
     struct world *world = world_with_policy("aab", "ba", (struct catalog_policy){.leaders = "b"});
-    world->nodes[4].health.sickness = OPERATIONS_SICK_DISK;
+    world->nodes[4].health.fault = OPERATIONS_FAULT_DISK;
     world->nodes[3].down = true;
     world_run(world, 30);
     assert_int_equal(world_voters(world, FIRST), 0x26);
-    world->nodes[4].health.sickness = OPERATIONS_WELL;
+    world->nodes[4].health.fault = OPERATIONS_HEALTHY;
     world_run(world, 10);
     assert_int_equal(world_voters(world, FIRST) & 0x10, 0x10);
     world_destroy(world);
@@ -472,7 +472,7 @@ TEST(test_operations_repair_prefers_a_healthy_disk) {
 TEST(test_operations_report_unfit_voters_and_a_lost_quorum) {
     struct world *world = world_with_policy("aaa", "", (struct catalog_policy){0});
     world_set(world, CATALOG_KEY_NODES_DEAD_AFTER_MS, 300000);
-    world->nodes[2].health.sickness = OPERATIONS_SICK_DISK;
+    world->nodes[2].health.fault = OPERATIONS_FAULT_DISK;
     world->nodes[3].down = true;
     world_run(world, 6);
     assert_true(world_says(world, OPERATIONS_KEYSPACE, 1, "node 2 holds voters and has a slow"));

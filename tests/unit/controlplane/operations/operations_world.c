@@ -257,34 +257,34 @@ static void measure(struct world *self, uint32_t id) {
 }
 
 static void beat(struct world *self, uint32_t id) {
-    struct operations_heartbeat told = {.health = self->nodes[id].health};
-    told.health.leads = world_leads(self, id);
-    told.health.movable = told.health.leads;
+    struct operations_heartbeat heartbeat = {.health = self->nodes[id].health};
+    heartbeat.health.leads = world_leads(self, id);
+    heartbeat.health.movable = heartbeat.health.leads;
     for (uint32_t other = 1; other <= WORLD_NODES_MAX; other++) {
         const uint64_t heard_ns = self->nodes[other].heard_ns;
         if (heard_ns == 0 || !are_linked(self, id, other)) { continue; }
-        told.heard[told.heard_count++] =
+        heartbeat.heard[heartbeat.heard_count++] =
             (struct operations_heard){{other}, (uint32_t)((self->now_ns - heard_ns) / MS)};
     }
-    for (uint32_t i = 0; i < WORLD_SHARDS_MAX && told.size_count < OPERATIONS_SIZES_MAX; i++) {
+    for (uint32_t i = 0; i < WORLD_SHARDS_MAX && heartbeat.size_count < OPERATIONS_SIZES_MAX; i++) {
         const struct shard_descriptor *shard = catalog_shard(self->catalog, (struct shard_id){i});
         if (self->shards[i].leader != id || shard == NULL || self->shards[i].unreported) {
             continue;
         }
-        told.sizes[told.size_count++] =
+        heartbeat.sizes[heartbeat.size_count++] =
             (struct operations_size){{i},
                                      self->shards[i].mib,
                                      .size = (uint64_t)self->shards[i].mib << 20,
                                      .epoch = shard->epoch};
         if (operations_needs_partner(self->nodes[id].operations, shard->id)) {
-            told.sizes[told.size_count - 1].partner.v = self->shards[i].partner;
+            heartbeat.sizes[heartbeat.size_count - 1].partner.v = self->shards[i].partner;
         }
     }
-    operations_report_load(self->nodes[id].operations, &told);
-    operations_add_refusals(self->nodes[id].operations, &told);
+    operations_report_load(self->nodes[id].operations, &heartbeat);
+    operations_add_refusals(self->nodes[id].operations, &heartbeat);
     struct command message;
     struct operations_heartbeat heard;
-    operations_heartbeat_encode(begin(&message), &told);
+    operations_heartbeat_encode(begin(&message), &heartbeat);
     const enum status st = operations_heartbeat_decode(buf_slice(&message.bytes), &heard);
     ASSERT(st == STATUS_OK);
     buf_deinit(&message.bytes);
