@@ -250,8 +250,6 @@ static Lightcone__V1__TxnPhase phase_of(const struct gateway_view *view) {
         return LIGHTCONE__V1__TXN_PHASE__TXN_PHASE_COMMITTING;
     case COORDINATOR_ABORTING:
         return LIGHTCONE__V1__TXN_PHASE__TXN_PHASE_ABORTING;
-    case COORDINATOR_FORGETTING:
-        return LIGHTCONE__V1__TXN_PHASE__TXN_PHASE_FORGETTING;
     case COORDINATOR_DONE:
     case COORDINATOR_PHASE_COUNT:
         break;

@@ -132,7 +132,6 @@ struct data_scan_request {
     struct slice partial_token;  // view into the request
     struct slice cursor;         // the same
     bool one_snapshot;
-    bool insists;  // on one snapshot, even at a cluster version that cannot choose one
     bool ends_at_limit;
     bool shows_records;
     // Set by data__cursor_open.

@@ -127,7 +127,6 @@ enum status data__decode_scan(struct data_scratch *scratch, struct slice request
         .hlc = fields.common.hlc,
         .cursor = fields.cursor,
         .one_snapshot = !fields.snapshot_per_page,
-        .insists = fields.one_snapshot,
         .ends_at_limit = fields.ends_at_limit || !fields.one_snapshot,
         .shows_records = fields.common.is_raw && !fields.keys_only && shard_has_records(keyspace),
     };

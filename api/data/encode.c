@@ -201,9 +201,7 @@ static void put_scan_row(struct data *self, struct proto_writer *w, uint32_t fie
     proto_put_fixed64(w, 5, row->expires.v);
     if (row->meta.size > 0 && !shard_key_is_progress(row->key)) {
         data__put_others(self, w, row->key, row);
-        proto_put_uint(w, 10,
-                       env_has_version(self->config.env, CLUSTER_VERSION_HOME_RESTORE) &&
-                           crdt_is_stock(row));
+        proto_put_uint(w, 10, crdt_is_stock(row));
     }
     if (with_state) { proto_put_bytes(w, 11, row->meta); }
     proto_close(w, mark);

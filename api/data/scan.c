@@ -432,7 +432,7 @@ static void data_scan_done(struct router_call *router_call, const struct router_
 // Sets the size of the next page, and the floor of a short scan's snapshot.
 static void data_scan_prepare(const struct data_scan *state, struct command_scan *scan) {
     const struct data_config *config = &state->data->config;
-    scan->types = env_has_version(config->env, CLUSTER_VERSION_5);
+    scan->types = true;
     if (state->far) { scan->row_limit *= COMMAND_SCAN_ROWS_MAX / scan->row_limit; }
     if (state->rows_max > 0 && scan->row_limit > state->rows_max) {
         scan->row_limit = state->rows_max;
@@ -491,15 +491,6 @@ static void data_scan_page(struct data_scan *state) {
     gateway_start(data->config.gateway, &state->call);
 }
 
-// The first release cannot choose a snapshot for a range.
-static void data_scan_fit_version(struct data_scan *state) {
-    struct data_scan_request *request = &state->request;
-    if (!request->insists && request->partial_ms == 0 &&
-        !env_has_version(state->data->config.env, CLUSTER_VERSION_COUNT)) {
-        request->pins = request->one_snapshot = state->is_tentative = false;
-    }
-}
-
 static void data_scan_run(struct loop_task *task) {
     struct data_scan *state = data_scan_of(task, offsetof(struct data_scan, task));
     struct rpc_call *call = rpc_call_of(state);
@@ -508,7 +499,6 @@ static void data_scan_run(struct loop_task *task) {
     } else if (!state->finished) {
         enum status st =
             state->observed ? STATUS_OK : data__observe(state->data, state->request.hlc);
-        if (!state->observed) { data_scan_fit_version(state); }
         state->observed = true;
         if (st == STATUS_OK) {
             data_scan_page(state);

@@ -101,10 +101,7 @@ static void flush(void *ctx) {
 }
 
 static bool may_read_deleted(struct stream *self) {
-    if (!self->allows_deleted ||
-        node_core_cluster_version(self->core) < CLUSTER_VERSION_DELETED_WATCH) {
-        return false;
-    }
+    if (!self->allows_deleted) { return false; }
     struct access_view view;
     access_view_open(&view, rpc_call_of(self));
     const bool may = access_view_oversees(&view);
@@ -263,11 +260,6 @@ static enum status admit(struct stream *self, struct err *err) {
     struct node_core *core = node_core_get(self->streams->node);
     if (core == NULL || !node_core_is_current(core)) {
         return err_set(err, STATUS_UNAVAILABLE, "this node has not loaded the catalog yet");
-    }
-    if (node_core_cluster_version(core) < CLUSTER_VERSION_4) {
-        return err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "watches and subscriptions require cluster version 4: run `lightcone cluster upgrade`");
     }
     if (!rpc_pool_take(rpc_call_of(self), RPC_POOL_STREAMS, 1)) {
         const struct rpc_error error = rpc_pool_error(rpc_call_of(self), RPC_POOL_STREAMS);

@@ -475,8 +475,7 @@ static enum status take_acquire(struct stream *stream, struct slice message, str
                                             rpc_call_deadline_ns(rpc_call_of(self)));
     }
     // Without TTLs the gateway refuses the commit, so there is nothing to wait for.
-    const bool has_ttls = !shard_is_home(stream->keyspace) &&
-                          node_core_cluster_version(stream->core) >= CLUSTER_VERSION_EXPIRY;
+    const bool has_ttls = !shard_is_home(stream->keyspace);
     self->wait.until_ns = has_ttls ? self->until_ns : 0;
     self->ttl_ms = request.ttl_ms;
     self->has_note = request.note.size > 0;

@@ -100,8 +100,6 @@ static void fetch(void *ctx) {
     struct stream_rows *self = ctx;
     ASSERT(self->page == NULL);
     struct codec_writer w = codec_rewrite(&self->payload);
-    self->scan.writers =
-        node_core_cluster_version(self->stream->core) >= CLUSTER_VERSION_PROVENANCE;
     command_scan_encode(&w, &self->scan);
     if (w.status != STATUS_OK ||
         (self->awaited_size > 0 &&
@@ -129,7 +127,8 @@ struct stream_rows *stream_rows_open(struct stream *stream, struct slice start, 
         .start = slice_make(memcpy(self->start, start.data, start.size), start.size),
         .end = slice_make(memcpy(self->end, end.data, end.size), is_bounded ? end.size : 0),
         .row_limit = FIRST_PAGE_ROWS,
-        .types = node_core_cluster_version(stream->core) >= CLUSTER_VERSION_TYPED_VALUES};
+        .types = true,
+        .writers = true};
     self->timer = (struct timer){.fire = fetch, .ctx = self};
     buf_init(&self->payload, PAYLOAD_SIZE_MAX);
     fetch_in(self, delay_ns);

@@ -44,7 +44,6 @@ struct watcher {
     struct stream_rows *rows;  // NULL before the watch has an origin, and after the last row
     struct watch_batch batch;
     enum { SENDING_CHANGES, SENDING_RESET, SENDING_ROWS } phase;
-    bool awaits_upgrade;  // expirations were requested, but the cluster version was too low
     bool was_opened;
     uint64_t scan_delay_ns;
     struct hlc_ts resolved;  // as the client was told
@@ -115,10 +114,6 @@ static enum status decode(struct slice message, struct request *out, struct err 
     }
     config->interval_ns = out->interval_ms * UINT64_C(1000000);
     return decode_cursor(cursor, out, err);
-}
-
-static bool supports_expirations(const struct stream *stream) {
-    return node_core_cluster_version(stream->core) >= CLUSTER_VERSION_WATCH_EXPIRY;
 }
 
 // Returns the request's configuration with full keys.
@@ -205,8 +200,6 @@ static enum status take(struct stream *stream, struct slice message, struct err 
                        "cursor: it belongs to another keyspace, which may have had this name; "
                        "start over with a new scan");
     }
-    self->awaits_upgrade = config->expirations && !supports_expirations(stream);
-    if (self->awaits_upgrade) { config->expirations = false; }
     open_watch(self, request->initial && (!resumes || self->was_opened));
     return STATUS_OK;
 }
@@ -269,10 +262,7 @@ static void put_change(const struct watcher *self, struct proto_writer *w,
         proto_close(w, old);
     }
     if (is_row) { put_others(self, w, &change->now); }
-    if (self->request.types && crdt_is_stock(&change->now)) {
-        proto_put_uint(
-            w, 10, node_core_cluster_version(self->stream.core) >= CLUSTER_VERSION_HOME_RESTORE);
-    }
+    proto_put_uint(w, 10, self->request.types && crdt_is_stock(&change->now));
     if (self->request.config.progress && shard_is_home(self->stream.keyspace)) {
         proto_put_bytes(w, 11, change->now.meta);
     }
@@ -358,10 +348,6 @@ static bool is_stalled(const struct stream *stream) {
 
 static enum status check(struct stream *stream, struct err *err) {
     struct watcher *self = (struct watcher *)stream;
-    if (self->awaits_upgrade && supports_expirations(stream)) {
-        return err_set(err, STATUS_UNAVAILABLE,
-                       "the cluster was upgraded: resume the watch to receive expirations");
-    }
     const bool has_lost_rows = self->rows != NULL && stream_rows_is_too_old(self->rows);
     if (!watch_is_too_old(self->watch) && !has_lost_rows) { return STATUS_OK; }
     if (self->request.initial) {

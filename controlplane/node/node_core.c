@@ -346,7 +346,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     apply_set_trace(self->apply, self->trace);
     apply_set_jobs(self->apply, config->jobs);
     raftlog_set_jobs(config->log, config->jobs);
-    apply_keep_remnants(self->apply, config->env);
+    apply_keep_remnants(self->apply);
     if (!node_core_is_migrating(self)) { apply_recover(self->apply); }
     apply_begin_turn(self->apply, config->turn_steps);
     uint64_t incarnation = 0;

@@ -43,7 +43,7 @@ struct log_entry {
 //         | u64 timestamp | u64 closed | u64 ceiling | payload
 enum {
     LOG_ENTRY_VERSION = 1,
-    LOG_ENTRY_CLUSTER_VERSION_MIN = CLUSTER_VERSION_RECEIPTS,
+    LOG_ENTRY_CLUSTER_VERSION_MIN = CLUSTER_VERSION_13,
     LOG_ENTRY_PREFIX_SIZE = 4 + 4,
     LOG_ENTRY_HEADER_SIZE = LOG_ENTRY_PREFIX_SIZE + 2 + 6 * 8,  // the payload begins here
     LOG_ENTRY_PAYLOAD_SIZE_MAX = 17 << 20,

@@ -85,7 +85,6 @@ struct log_checkpoint {
     uint64_t index;
     struct hlc_ts ceiling;    // at least that of every entry up to the index
     struct hlc_ts timestamp;  // likewise
-    bool persists;            // needs CLUSTER_VERSION_LOG_REPAIR
 };
 
 // The entries [low, high) that a reader wants. The store loads them in parts of bounded size, and

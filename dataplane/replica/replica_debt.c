@@ -102,10 +102,7 @@ static void poll_backlog(struct replica_table *table, uint64_t now_ns) {
 // A node that has resigned reports nothing: its shards continue without it.
 static void report_backlog(struct replica_table *table, uint64_t now_ns) {
     struct replica_debt *self = &table->debt;
-    if (!(slows(self) || self->disk_lags) || self->resigned || now_ns < self->report_ns ||
-        !env_has_version(table->config.env, CLUSTER_VERSION_PEER_THROTTLING)) {
-        return;
-    }
+    if (!(slows(self) || self->disk_lags) || self->resigned || now_ns < self->report_ns) { return; }
     self->report_ns = now_ns + REPORT_NS;
     struct codec_writer w = codec_rewrite(&table->scratch);
     codec_put_varint(&w, self->own);

@@ -87,8 +87,7 @@ static void post(struct replica *self, struct node_id to, const struct digest_me
     codec_put_varint(&w, message->term);
     codec_put_varint(&w, message->index);
     codec_put_u64(&w, message->digest);
-    const bool has_spans = env_has_version(table->config.env, CLUSTER_VERSION_SPAN_DIGESTS);
-    for (int i = 0; has_spans && i < STATE_SPAN_COUNT; i++) {
+    for (int i = 0; i < STATE_SPAN_COUNT; i++) {
         codec_put_u64(&w, message->spans.of[i]);
     }
     ASSERT(w.status == STATUS_OK);
@@ -379,6 +378,7 @@ enum status replica__on_digest(struct replica_table *table, struct node_id from,
     message.term = codec_get_varint(&r);
     message.index = codec_get_varint(&r);
     message.digest = codec_get_u64(&r);
+    // A peer of release 0.5 sends none while the catalog is being migrated.
     const bool has_spans = codec_remaining(&r) > 0;
     for (int i = 0; has_spans && i < STATE_SPAN_COUNT; i++) {
         message.spans.of[i] = codec_get_u64(&r);

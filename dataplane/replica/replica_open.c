@@ -127,9 +127,6 @@ static void wipe(struct recovery *self) {
     MARK("replica.open.leftovers");
     replica->machine->remove(replica->machine->ctx, replica->descriptor.id);
     forget_state(replica);
-    if (replica->descriptor.epoch == 1 && !env_has_version(config->env, CLUSTER_VERSION_6)) {
-        return;
-    }
     // The owner says anew what an empty replica is: after a split it is hollow.
     const struct state_machine *machine =
         config->machine_for(config->ctx, replica->descriptor.id, &replica->descriptor);

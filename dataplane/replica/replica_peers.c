@@ -97,8 +97,7 @@ static enum status on_raft(struct replica_table *table, struct node_id from, str
     message.from = from;
     message.to = table->config.self;
     // A vote for a right half may be asked for in one burst with the commit of its SPLIT.
-    if (message.entry_count == 0 && replica_table_find(table, shard) == NULL &&
-        env_has_version(table->config.env, CLUSTER_VERSION_6)) {
+    if (message.entry_count == 0 && replica_table_find(table, shard) == NULL) {
         replica__drive_all(table);
     }
     struct replica *replica = replica__wanted(table, shard, message.to_incarnation);

@@ -99,7 +99,6 @@ static void store(const struct replica *self, struct shard_id shard,
 
 void replica__proofs_note(struct replica *self, const struct log_entry *split,
                           struct shard_id right) {
-    if (!env_has_version(self->table->config.env, CLUSTER_VERSION_SPLIT_PROOFS)) { return; }
     const struct replica_proof proof = {self->descriptor.id, right, split->index, split->term,
                                         split->timestamp};
     store(self, proof.shard, &proof, 1);

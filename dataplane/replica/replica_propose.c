@@ -73,8 +73,9 @@ static void gather(struct replica *self, enum log_entry_kind kind, struct slice 
     entry->term = raft_term(self->raft);
     entry->shard_epoch = self->descriptor.epoch;
     entry->kind = kind;
-    const uint64_t version = min_u64(env_version(self->table->config.env), CLUSTER_VERSION_MAX);
-    if (version >= LOG_ENTRY_CLUSTER_VERSION_MIN) { entry->cluster_version = (uint8_t)version; }
+    // The catalog's replica also runs below the minimum, with peers that all support it.
+    const uint64_t version = max_u64(env_version(self->table->config.env), CLUSTER_VERSION_MIN);
+    entry->cluster_version = (uint8_t)min_u64(version, CLUSTER_VERSION_MAX);
     entry->payload = payload;
     entry->timestamp = timestamp;
     replica__stamp(self, entry, is_tracked);

@@ -33,11 +33,10 @@ enum replica_repair replica_table_repair_state(const struct replica_table *self)
 
 void replica_table_checkpoint(struct replica_table *self) {
     const struct log_store *log = self->config.log;
-    const bool persists = env_has_version(self->config.env, CLUSTER_VERSION_LOG_REPAIR);
     for (uint32_t i = 0; i < self->count; i++) {
         const struct replica *replica = self->replicas[i];
         const struct log_checkpoint checkpoint = {flushed_index(replica), replica->ceiling_log,
-                                                  replica->timestamp_log, persists};
+                                                  replica->timestamp_log};
         if (checkpoint.index > replica->trim) {
             log->checkpoint(log->ctx, replica->descriptor.id, &checkpoint);
         }

@@ -109,9 +109,7 @@ bool replica__has_room(const struct replica *self, const struct replica_proposal
 
 // A follower cannot always tell, because it drops new memberships along with the commands.
 bool replica__needs_full_voter(const struct replica *self) {
-    return self->table->had_full_peer &&
-           env_has_version(self->table->config.env, CLUSTER_VERSION_FULL_VOTERS) &&
-           needed_voter(self, REPLICA_DISK_FULL).v != 0;
+    return self->table->had_full_peer && needed_voter(self, REPLICA_DISK_FULL).v != 0;
 }
 
 static bool must_store(const struct replica *self, const struct raft_message *message) {

@@ -19,7 +19,6 @@ enum {
     REPLICA_CHUNK_SIZE_MAX = 18 << 20,  // one record may be larger than a chunk should be
     REPLICA_CHUNKS_MAX = 128,           // on their way to one receiver
     REPLICA_WINDOW_SIZE = 16 << 20,     // and their bytes, but always one chunk
-    REPLICA_CHUNKS_FORMER_MAX = 8,      // what receivers keep below version 3 of the cluster
 };
 
 // What a snapshot is of; the first message of it.
@@ -43,7 +42,7 @@ enum replica_snapshot_kind {
     REPLICA_SNAPSHOT_POLL,   // asks how far the receiver is; never begins anything
     REPLICA_SNAPSHOT_ABORT,  // the sender gave it up; saves the receiver the wait
     REPLICA_SNAPSHOT_BRIEF,  // a chunk in brief; only to a receiver that wished for them
-    REPLICA_SNAPSHOT_ASK,    // a poll that LACKS answers as well; from version 3 on
+    REPLICA_SNAPSHOT_ASK,    // a poll that LACKS answers as well
     REPLICA_SNAPSHOT_KIND_COUNT
 };
 

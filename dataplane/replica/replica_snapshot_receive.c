@@ -185,11 +185,9 @@ static bool has_room_for_stages(const struct replica_table *table) {
 // `target` is the range of a snapshot of another epoch, or NULL.
 static bool begin_stage(const struct replica *self, const struct shard_range *target) {
     const struct state_machine *machine = self->machine;
-    const struct env *env = self->table->config.env;
     const bool wanted = target == NULL
-                            ? self->applied > 0 && env_has_version(env, CLUSTER_VERSION_3)
-                            : (!self->hollow || replica__holds_absorbed(self->table, target)) &&
-                                  env_has_version(env, CLUSTER_VERSION_RANGE_STAGES);
+                            ? self->applied > 0
+                            : !self->hollow || replica__holds_absorbed(self->table, target);
     return wanted && machine->stage_begin != NULL && has_room_for_stages(self->table) &&
            machine->stage_begin(machine->ctx, self->descriptor.id, target);
 }

@@ -19,8 +19,7 @@
 //
 // The view is opened at the end of a turn, when everything applied is visible, so index and
 // contents belong together. Chunks that are not acknowledged stay in memory, at most a window of
-// them; on silence the receiver is asked which one it lacks. Below version 3 of the cluster it
-// cannot tell, and a small window is sent again from its first chunk.
+// them; on silence the receiver is asked which one it lacks.
 //
 // A receiver that is busy with the transfer, or stood still for a moment, lets its support lapse.
 // That ends nothing: a transfer goes on where it stopped, since one that begins again for each
@@ -449,14 +448,10 @@ static bool make_chunk(struct replica_outgoing *out) {
     return true;
 }
 
-static bool can_ask(const struct replica_outgoing *out) {
-    return env_has_version(out->replica->table->config.env, CLUSTER_VERSION_3);
-}
-
 // One chunk may always be under way: entries that crowd the link must not starve the transfer.
 static bool has_window(const struct replica_outgoing *out) {
     const uint64_t count = out->sent - out->acked;
-    if (count >= (can_ask(out) ? REPLICA_CHUNKS_MAX : REPLICA_CHUNKS_FORMER_MAX)) { return false; }
+    if (count >= REPLICA_CHUNKS_MAX) { return false; }
     return count == 0 || !support_is_crowded(out->replica->table->config.support, out->node);
 }
 
@@ -559,11 +554,8 @@ static void on_silence(struct replica_outgoing *out, uint64_t now_ns) {
     MARK("replica.snapshot.resend");
     out->resend_ns = 2 * out->resend_ns < RESEND_NS_MAX ? 2 * out->resend_ns : RESEND_NS_MAX;
     out->resend_at_ns = now_ns + out->resend_ns;
-    const bool present = is_present(out->replica->table, out->node);
-    if (out->state == REPLICA_OUTGOING_STREAMING && can_ask(out)) {
+    if (out->state == REPLICA_OUTGOING_STREAMING) {
         ask(out);
-    } else if (out->state == REPLICA_OUTGOING_STREAMING && present) {
-        rewind_to(out, out->acked);
     } else if (out->state == REPLICA_OUTGOING_OFFERED) {
         send_header(out);
     } else {

@@ -55,9 +55,7 @@ enum status replica_may_split(const struct replica *self, struct err *err) {
 // Whoever logs a SPLIT may lead after a restart, and commits nothing until a voter with state
 // accepts that entry. It must then know enough commits to send that voter a snapshot.
 static void keep_commit(struct replica *self) {
-    if (env_has_version(self->table->config.env, CLUSTER_VERSION_SPLIT_PROOFS)) {
-        (void)!replica__step(self, &(struct raft_event){.type = RAFT_EVENT_KEEP_COMMIT});
-    }
+    (void)!replica__step(self, &(struct raft_event){.type = RAFT_EVENT_KEEP_COMMIT});
 }
 
 enum status replica_propose_split(struct replica *self, struct shard_id right, struct slice key,
@@ -99,8 +97,7 @@ static bool can_wait_for_snapshot(const struct replica *self, const struct raft_
                                   const struct log_entry *entry) {
     if (entry->term == append->term) { return true; }
     struct shard_split split;
-    if (!env_has_version(self->table->config.env, CLUSTER_VERSION_SPLIT_PROOFS) ||
-        shard_split_decode(entry->payload, &split) != STATUS_OK || MUTANT(OLD_SPLIT_ACCEPTED)) {
+    if (shard_split_decode(entry->payload, &split) != STATUS_OK || MUTANT(OLD_SPLIT_ACCEPTED)) {
         return false;
     }
     const bool committed = entry->index <= raft_commit_index(self->raft) ||
@@ -298,11 +295,7 @@ static void announce_commit(struct replica *self) {
 
 bool replica__may_go(struct replica *self) {
     struct replica_table *table = self->table;
-    if (self->machine->split == NULL ||
-        !env_has_version(table->config.env, CLUSTER_VERSION_SPLITS) ||
-        MUTANT(MEMBERS_BEFORE_EPOCH)) {
-        return true;
-    }
+    if (self->machine->split == NULL || MUTANT(MEMBERS_BEFORE_EPOCH)) { return true; }
     announce_commit(self);
     replica__proofs_recall(self);
     replica__apply(self, true);

@@ -92,9 +92,9 @@ struct raftlog_shard {
     struct raftlog_damage damage;    // from 0 = none
     const char *damage_text;         // of what recovery found; NULL = none
     struct raftlog_base checkpoint;  // index 0 = none
-    bool checkpoint_persists;
-    struct raftlog_base newest;  // the entry that was recovered or appended last
-    struct raftlog_term *terms;  // ascending
+    bool has_checkpoint_record;      // which may be corrupt
+    struct raftlog_base newest;      // the entry that was recovered or appended last
+    struct raftlog_term *terms;      // ascending
     uint32_t term_count;
     uint32_t term_capacity;
     struct raftlog_mark *marks;

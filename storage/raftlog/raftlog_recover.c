@@ -95,7 +95,7 @@ static enum status recover_checkpoint(struct recovery *self, struct slice record
     const enum status st =
         raftlog__start_decode(bytes_slice(self->checkpoint_record), &self->checkpoint);
     self->shard->checkpoint = (struct raftlog_base){at->index, at->ceiling, at->timestamp};
-    self->shard->checkpoint_persists = true;
+    self->shard->has_checkpoint_record = true;
     return st;
 }
 

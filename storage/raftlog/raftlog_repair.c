@@ -11,24 +11,21 @@ void raftlog__checkpoint(void *ctx, struct shard_id id, const struct log_checkpo
     struct raftlog *self = ctx;
     struct raftlog_shard *shard = raftlog__find(self, id);
     if (raftlog__term(self, id, checkpoint->index) == 0) { return; }
-    const bool persists = checkpoint->persists || shard->checkpoint_persists;
-    if (checkpoint->index <= shard->checkpoint.index && persists == shard->checkpoint_persists) {
-        return;
-    }
+    if (checkpoint->index <= shard->checkpoint.index) { return; }
     shard->checkpoint =
         (struct raftlog_base){checkpoint->index, checkpoint->ceiling, checkpoint->timestamp};
-    shard->checkpoint_persists = persists;
-    if (persists) { raftlog__put_start(self, shard, RAFTLOG_CHECKPOINT); }
+    shard->has_checkpoint_record = true;
+    raftlog__put_start(self, shard, RAFTLOG_CHECKPOINT);
 }
 
 void raftlog__checkpoint_drop(struct raftlog *self, struct raftlog_shard *shard) {
     uint8_t key[RAFTLOG_SHARD_KEY_SIZE];
-    if (shard->checkpoint_persists && !MUTANT(STALE_CHECKPOINT_KEPT)) {
+    if (shard->has_checkpoint_record && !MUTANT(STALE_CHECKPOINT_KEPT)) {
         engine_remove(self->gathering->batch, ENGINE_LOG,
                       raftlog__shard_key((struct shard_id){shard->id}, RAFTLOG_CHECKPOINT, key));
     }
     shard->checkpoint = (struct raftlog_base){0};
-    shard->checkpoint_persists = false;
+    shard->has_checkpoint_record = false;
 }
 
 void raftlog__note_unreadable(struct raftlog *self, struct shard_id id, uint64_t index) {
@@ -51,7 +48,7 @@ static void rewrite_metadata(struct raftlog *self, const struct raftlog_shard *s
     raftlog__hard_state_encode(&self->scratch, &bounds->hard_state);
     raftlog__put_scratch(self, shard, RAFTLOG_HARD_STATE);
     if (bounds->trim_index != 0) { raftlog__put_start(self, shard, RAFTLOG_START); }
-    if (shard->checkpoint_persists) { raftlog__put_start(self, shard, RAFTLOG_CHECKPOINT); }
+    if (shard->has_checkpoint_record) { raftlog__put_start(self, shard, RAFTLOG_CHECKPOINT); }
     if (shard->damage.from != 0) {
         raftlog__damage_encode(&self->scratch, &shard->damage);
         raftlog__put_scratch(self, shard, RAFTLOG_DAMAGE);

@@ -198,8 +198,6 @@ const struct command_fence *apply_fence(struct apply *self, struct shard_id id);
 struct hlc_ts apply_gc(struct apply *self, struct shard_id id);
 // Describes what the shard holds. The pins and the end are views until its next entry.
 void apply_space(struct apply *self, struct shard_id id, struct command_space *out);
-// Returns the timestamp of the oldest pin of `backup follow`; zero = there is none.
-struct hlc_ts apply_followed_from(struct apply *self, struct shard_id id);
 // Returns how far the slowest continuous backup has `saved`, and when the next scheduled backup is
 // `due`. Each is zero if there is no such backup.
 struct command_backup apply_backup_status(struct apply *self, struct shard_id id);

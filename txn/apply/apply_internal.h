@@ -76,14 +76,14 @@ struct apply {
     apply_effect_fn on_effect;
     void *on_effect_ctx;
     struct apply_observer observer;
-    bool splitting;              // the observer has been told of the range change in progress
-    struct shard_id applying;    // of the present entry
-    struct hlc_ts now;           // its timestamp
-    uint8_t entry_version;       // its cluster version
-    struct slice writer;         // of the commit in apply__mutate; empty = it has no stamp
-    struct hlc_ts effects_at;    // the timestamp at which it changes effects
-    struct trace *trace;         // may be NULL
-    const struct env *env;       // NULL = no remnants are kept
+    bool splitting;            // the observer has been told of the range change in progress
+    struct shard_id applying;  // of the present entry
+    struct hlc_ts now;         // its timestamp
+    uint8_t entry_version;     // its cluster version
+    struct slice writer;       // of the commit in apply__mutate; empty = it has no stamp
+    struct hlc_ts effects_at;  // the timestamp at which it changes effects
+    struct trace *trace;       // may be NULL
+    bool keeps_remnants;
     uint64_t kept_us;            // APPLY_OUTCOME_KEPT_US
     struct slice collect_after;  // view into collect_key: where apply_collect stopped
     uint8_t collect_key[APPLY_OUTCOME_KEY_SIZE];

@@ -13,7 +13,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/port/env.h"
 #include "txn/apply/apply_home.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/command/command_context.h"
@@ -90,13 +89,6 @@ static void note_value(struct slice key, struct slice value, struct hlc_ts expir
     (void)command_counters_add(counters, counter);  // command_commit_check has counted them
 }
 
-static void note_cause(const struct apply *self, enum command_rejection cause,
-                       struct apply__verdict *commit) {
-    if (self->env != NULL && env_has_version(self->env, CLUSTER_VERSION_MERGE_CAUSES)) {
-        commit->cause = cause;
-    }
-}
-
 enum apply__merge_verdict apply__merge_check(struct apply *self, const struct apply_shard *shard,
                                              const struct command_mutation *mutation,
                                              struct hlc_ts now, struct apply__verdict *commit) {
@@ -110,7 +102,7 @@ enum apply__merge_verdict apply__merge_check(struct apply *self, const struct ap
     const bool found = !merge.resets && apply__value_at(self, mutation, HLC_MAX, now, &newest);
     if (found && newest.kind != apply_merge_kind(merge.type)) {
         MARK("apply.merge_of_another_type");
-        note_cause(self, COMMAND_REJECTED_WRONG_TYPE, commit);
+        commit->cause = COMMAND_REJECTED_WRONG_TYPE;
         return APPLY_MERGE_OF_ANOTHER_TYPE;
     }
     const struct hlc_ts expires = found ? newest.expires : HLC_ZERO;
@@ -127,7 +119,7 @@ enum apply__merge_verdict apply__merge_check(struct apply *self, const struct ap
     enum apply__merge_verdict verdict = APPLY_MERGE_STANDS;
     if (st != STATUS_OK) {
         MARK("apply.merge_is_full");
-        note_cause(self, command_merge_rejection(&merge, st), commit);
+        commit->cause = command_merge_rejection(&merge, st);
         verdict = APPLY_MERGE_IS_FULL;
     } else if (!keeps_bounds(shard, &merge, mutation->key, buf_slice(&merged))) {
         MARK("apply.merge_out_of_bounds");

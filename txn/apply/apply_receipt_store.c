@@ -99,7 +99,7 @@ bool apply__use_receipts(struct apply *self, struct apply_shard *shard) {
         state->are_used = state->have_keys = true;
         apply__held_put(self, shard);
     }
-    if (!state->are_used && self->entry_version >= CLUSTER_VERSION_RECEIPTS) {
+    if (!state->are_used && self->entry_version >= LOG_ENTRY_CLUSTER_VERSION_MIN) {
         state->are_used = true;
         apply__held_put(self, shard);
     }

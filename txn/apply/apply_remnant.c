@@ -9,8 +9,8 @@
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_range.h"
 
-void apply_keep_remnants(struct apply *self, const struct env *env) {
-    self->env = env;
+void apply_keep_remnants(struct apply *self) {
+    self->keeps_remnants = true;
 }
 
 static struct hlc_ts complete_of(struct apply *self, struct shard_id remnant) {
@@ -69,10 +69,7 @@ static bool record_abort(void *ctx, const struct lock_holder *holder) {
 void apply__leave_remnant(struct apply *self, struct apply_shard *shard, struct slice key) {
     ENGINE_MAY_BLOCK("only after a lost split or in a recovery");
     ASSERT(!shard_is_remnant(shard->id));
-    if (shard->hollow || shard->applied == 0 || self->env == NULL ||
-        !env_has_version(self->env, CLUSTER_VERSION_RANGE_RECOVERY)) {
-        return;
-    }
+    if (shard->hollow || shard->applied == 0 || !self->keeps_remnants) { return; }
     MARK("apply.remnant");
     // Later entries have later timestamps, and nothing commits below its prepare.
     const struct hlc_ts before_prepared = {lock_table_min_prepared(shard->locks).v - 1};

@@ -7,7 +7,6 @@
 // See:        docs/internals/protocols/recovery.md "Last copies"; tests/sim/last_copy_test.c
 #pragma once
 
-#include "dataplane/port/env.h"
 #include "txn/apply/apply.h"
 
 struct apply_remnant {
@@ -16,8 +15,8 @@ struct apply_remnant {
     struct hlc_ts complete;    // it has every commit up to here
 };
 
-// Has the store keep remnants from CLUSTER_VERSION_RANGE_RECOVERY on. `env` is borrowed.
-void apply_keep_remnants(struct apply *self, const struct env *env);
+// Makes the store keep remnants from now on.
+void apply_keep_remnants(struct apply *self);
 // Iterates from a position of 0. Returns false after the last one.
 bool apply_remnant_next(struct apply *self, uint32_t *position, struct apply_remnant *out);
 // Returns false if no remnant has the key.

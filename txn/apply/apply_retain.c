@@ -333,18 +333,6 @@ struct hlc_ts apply_gc(struct apply *self, struct shard_id id) {
     return apply__shard(self, id)->held.gc;
 }
 
-struct hlc_ts apply_followed_from(struct apply *self, struct shard_id id) {
-    const struct command_held *held = &apply__shard(self, id)->held;
-    struct hlc_ts oldest = HLC_MAX;
-    for (uint32_t i = 0; i < held->pin_count; i++) {
-        const struct command_pin *pin = &held->pins[i];
-        if (pin->effects && pin->at.v != 0 && command_pin_follows(pin)) {
-            oldest = hlc_smaller(oldest, pin->at);
-        }
-    }
-    return hlc_equal(oldest, HLC_MAX) ? HLC_ZERO : oldest;
-}
-
 struct command_backup apply_backup_status(struct apply *self, struct shard_id id) {
     struct command_backup worst = {0};
     command_backup_add(&worst, &apply__shard(self, id)->held);

@@ -241,17 +241,8 @@ static struct state_export *port_export_open(void *ctx, struct shard_id id) {
     struct apply__spans spans;
     const struct apply_shard *shard = apply__ranged_shard(self, id, &spans);
     ASSERT(!shard->hollow);
-    // Programs of before version 3 know no span of effects, and none is emitted while one runs.
-    const struct snapshot_range effects = {self->engine, SNAPSHOT_KIND,
-                                           &spans.items[APPLY_SPAN_EFFECTS], 1};
-    // The same holds for the journal and version 11, and for receipts and version 13.
-    if (spans.count == APPLY_SPAN_COUNT && !shard->held.receipts.are_used) {
-        spans.count = apply__has_journal(shard) ? APPLY_SPAN_JOURNAL + 1 : APPLY_SPAN_JOURNAL;
-    }
-    if (spans.count == APPLY_SPAN_EFFECTS + 1 &&
-        (!snapshot_range_has_records(&effects) || MUTANT(MOVE_FORGETS))) {
-        spans.count--;
-    }
+    struct snapshot_span *effects = &spans.items[APPLY_SPAN_EFFECTS];
+    if (MUTANT(MOVE_FORGETS)) { effects->end = effects->start; }
     const struct snapshot_range range = {self->engine, SNAPSHOT_KIND, spans.items, spans.count};
     struct engine_cursor *cursors[APPLY_SPAN_COUNT] = {0};
     apply__span_cursors(self, shard, &spans, cursors);

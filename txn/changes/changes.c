@@ -68,7 +68,7 @@ static void on_reset(void *ctx, struct shard_id id) {
     struct changes_shard *shard = find_shard(self, id);
     changes__recent_add(self, id, (struct command_place){0});
     if (shard == NULL) { return; }
-    if (env_has_version(self->config.env, CLUSTER_VERSION_6)) { refuse_readers(self, shard); }
+    refuse_readers(self, shard);
     shard_destroy(self, shard);
 }
 

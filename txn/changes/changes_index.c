@@ -6,7 +6,6 @@
 // A trim removes entries one by one. A range deletion would force a compaction.
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
 #include "txn/changes/changes_internal.h"
@@ -72,10 +71,7 @@ bool changes__index_use(struct changes_shard *shard) {
     struct apply_coverage coverage = apply_coverage(apply, shard->id);
     if (coverage.watched.v == 0) {
         const struct shard_range range = apply_range(apply, shard->id);
-        if (!env_has_version(self->config.env, CLUSTER_VERSION_CHANGE_INDEX) ||
-            apply_disk_is_full(apply) || !is_bounded(range)) {
-            return false;
-        }
+        if (apply_disk_is_full(apply) || !is_bounded(range)) { return false; }
         changes__index_cancel_trim(self);
         coverage = (struct apply_coverage){.writes_after = apply_latest(apply, shard->id),
                                            .expiries_after = HLC_MAX,
@@ -362,9 +358,7 @@ void changes__index_tend(void *changes) {
     const struct changes_config *config = &self->config;
     timer_by(config->timers, &self->upkeep_timer,
              env_now(config->env) + config->limits.upkeep_us * 1000);
-    if (self->trim != NULL || !env_has_version(config->env, CLUSTER_VERSION_CHANGE_INDEX)) {
-        return;
-    }
+    if (self->trim != NULL) { return; }
     struct trim *trim = mem_alloc(sizeof(*trim));
     *trim = (struct trim){.task = {.job.run = trim_run,
                                    .changes = self,

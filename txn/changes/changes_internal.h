@@ -231,7 +231,6 @@ struct changes_page {
     struct hlc_ts gc;
     bool expirations;
     bool old_values;
-    bool types;
     uint32_t misses;
     struct changes_task *prefetches[CHANGES_PREFETCHES];  // may be NULL
 };

@@ -4,7 +4,6 @@
 //
 // One job reads one block at a time. While a feed misses the cache, further jobs therefore read
 // interleaved parts of each page first, only to fill the block cache.
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/shard/shard_home.h"
@@ -36,7 +35,7 @@ static enum status read_row(const struct changes_page *page, struct mvcc_reader 
                                 .expires = version.expires,
                                 .meta = version.meta,
                                 .writers = version.writers};
-    if (out->found && version.kind >= MVCC_TYPED && page->types) {
+    if (out->found && version.kind >= MVCC_TYPED) {
         out->type = (uint8_t)(version.kind - MVCC_TYPED + COMMAND_MERGE_COUNTER);
     }
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
@@ -129,15 +128,7 @@ static void destroy(struct changes_task *task) {
     mem_free(page);
 }
 
-// A home or the pin of `backup follow` proves the upgrade, even if this node has not stored the new
-// version yet. Both depend on types: a home would take an untyped copy of its write for a removal.
-static bool sends_types(const struct changes_shard *shard, struct slice key) {
-    const struct changes_config *config = &shard->changes->config;
-    return env_has_version(config->env, CLUSTER_VERSION_CHANGE_TYPES) ||
-           shard_key_is_in_home(key) || apply_followed_from(config->apply, shard->id).v != 0;
-}
-
-static struct changes_page *create(struct changes_reader *reader, struct slice key) {
+static struct changes_page *create(struct changes_reader *reader) {
     struct changes *self = reader->shard->changes;
     const struct command_watch *request = &reader->request;
     // A gateway behind a slow link asks again before its page has come.
@@ -152,8 +143,7 @@ static struct changes_page *create(struct changes_reader *reader, struct slice k
         .floor = reader->floor,
         .gc = apply_gc(self->config.apply, reader->shard->id),
         .expirations = request->expirations,
-        .old_values = request->old_values,
-        .types = sends_types(reader->shard, key)};
+        .old_values = request->old_values};
     changes_place_assign(&page->after, request->after);
     buf_init(&page->places, COMMAND_PAYLOAD_SIZE_MAX);
     buf_init(&page->rows, COMMAND_PAYLOAD_SIZE_MAX);
@@ -173,7 +163,7 @@ static void finish_prefetch(struct changes_task *task) {
 // Part 0 is left to the page's own job, whose misses thus show whether the feed is still cold.
 static void prefetch(struct changes_page *page, uint32_t part) {
     enum { PARTS = CHANGES_PREFETCHES + 1 };
-    struct changes_page *copy = create(page->reader, page->next->key);
+    struct changes_page *copy = create(page->reader);
     struct codec_writer w = codec_rewrite(&copy->places);
     struct codec_reader r;
     codec_reader_init(&r, buf_slice(&page->places));
@@ -190,7 +180,7 @@ static void prefetch(struct changes_page *page, uint32_t part) {
 }
 
 bool changes__page_add(struct changes_reader *reader, struct command_place place) {
-    if (reader->page == NULL) { reader->page = create(reader, place.key); }
+    if (reader->page == NULL) { reader->page = create(reader); }
     struct changes_page *page = reader->page;
     const struct changes *self = page->task.changes;
     const size_t share = changes__share(self, self->tasks_size, self->charged_count + 1);

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Answers requests. Positions come from the notes and the reader's window.
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
 #include "txn/changes/changes_internal.h"
 
@@ -265,9 +264,7 @@ void changes__serve(struct changes_reader *reader, enum command_changes_state st
         MARK("changes.too_old");
         changes__release_tasks(reader);
         page.state = COMMAND_CHANGES_TOO_OLD;
-        if (env_has_version(reader->shard->changes->config.env, CLUSTER_VERSION_HISTORY)) {
-            page.next.ts = oldest_start(reader);
-        }
+        page.next.ts = oldest_start(reader);
     } else if (!fetch(reader, &page, due)) {
         return;
     }

@@ -66,7 +66,7 @@ struct command_mutation {
     // put: the value; delete_range: the end key (exclusive, not empty); merge: an encoded
     // command_merge; emit, consume: see command_effect.h.
     struct slice value;
-    struct command_expiry expiry;  // put; from cluster version 10 on
+    struct command_expiry expiry;  // put
     struct command_meta meta;      // put, in a record keyspace
 };
 bool command_mutation_equal(const struct command_mutation *a, const struct command_mutation *b);
@@ -77,7 +77,7 @@ enum command_condition_kind {
     COMMAND_VALUE_EQUALS,
     COMMAND_VERSION_EQUALS,     // the newest version's timestamp; zero = never written
     COMMAND_TIMESTAMP_AT_MOST,  // same
-    COMMAND_COMMIT_BEFORE,      // the commit timestamp; needs CLUSTER_VERSION_COMMIT_BEFORE
+    COMMAND_COMMIT_BEFORE,      // the commit timestamp
     COMMAND_CONDITION_KIND_COUNT
 };
 
@@ -168,8 +168,6 @@ NODISCARD enum status command_commit_span(struct slice encoded, struct slice *ou
 // client may keep them in a map. Conditions count in their order, for answers name them by their
 // place. A keyspace's default expiry does not count. The commit is verified.
 uint64_t command_commit_name(struct slice encoded);
-// Whether all nodes understand that name, given the cluster version that this node has stored.
-bool command_commit_may_be_named(struct slice encoded, uint32_t version);
 
 // The outcome, kept by transaction id and returned again to a repeat.
 // In the first response with FAILED_PRECONDITION, the rejected merge's key follows it as a slice.
@@ -248,9 +246,9 @@ struct command_scan {
     uint32_t row_limit;  // rows of this page, 1 to COMMAND_SCAN_ROWS_MAX
     bool reverse;
     bool keys_only;
-    bool types;       // rows carry their type; from cluster version 5 on
+    bool types;       // rows carry their type
     bool tombstones;  // in a home: retained deletes are rows too, with an empty value
-    bool writers;     // rows carry their writers; needs CLUSTER_VERSION_PROVENANCE
+    bool writers;     // rows carry their writers
 };
 NODISCARD enum status command_scan_check(const struct command_scan *self, struct err *err);
 void command_scan_encode(struct codec_writer *w, const struct command_scan *self);
@@ -346,7 +344,7 @@ struct command_request {
     struct hlc_ts hlc;   // of the sender
     uint64_t budget_us;  // what is left until the caller's deadline
     struct slice payload;
-    bool privileged;  // as in router_call; needs CLUSTER_VERSION_PRIVILEGE
+    bool privileged;  // as in router_call
     struct command_order order;
 };
 void command_request_encode(struct codec_writer *w, const struct command_request *self);
@@ -368,7 +366,7 @@ struct command_response {
     struct hlc_ts contact;
     struct hlc_ts uncertain;
     struct command_bounds bounds;
-    struct command_waits waits;  // at the replica, if that was long; from cluster version 5 on
+    struct command_waits waits;  // at the replica, if that was long
 };
 void command_response_encode(struct codec_writer *w, const struct command_response *self);
 NODISCARD enum status command_response_decode(struct slice encoded, struct command_response *out);

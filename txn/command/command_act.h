@@ -19,15 +19,14 @@ enum {
 
 // By value in the log: append only.
 enum command_act_kind {
-    COMMAND_DONE = 1,  // removes the effect
-    COMMAND_LATER,     // in the log: does nothing
-    COMMAND_REFUSED,   // in the log: makes the effect a dead letter
-    COMMAND_WORKING,   // stays out of the log
-    COMMAND_SKIP,      // removes the effect, and tells whether it was there
-    COMMAND_BACK,      // makes a dead letter the last effect of its key
-    COMMAND_DROP,      // removes a dead letter
-    COMMAND_BURY,      // only in a request: logged as REFUSED, whatever the number of refusals
-    // The rest need CLUSTER_VERSION_RETRIES.
+    COMMAND_DONE = 1,      // removes the effect
+    COMMAND_LATER,         // in the log: does nothing
+    COMMAND_REFUSED,       // in the log: makes the effect a dead letter
+    COMMAND_WORKING,       // stays out of the log
+    COMMAND_SKIP,          // removes the effect, and tells whether it was there
+    COMMAND_BACK,          // makes a dead letter the last effect of its key
+    COMMAND_DROP,          // removes a dead letter
+    COMMAND_BURY,          // only in a request: logged as REFUSED, whatever the number of refusals
     COMMAND_UNSTARTED,     // only in a request: a LATER that does not count
     COMMAND_TIMED_OUT,     // only in a request, from the gateway
     COMMAND_DISCONNECTED,  // likewise
@@ -35,7 +34,7 @@ enum command_act_kind {
     COMMAND_ACT_KIND_COUNT
 };
 
-// The delivery that an answer is about. Needs CLUSTER_VERSION_RETRIES.
+// The delivery that an answer is about.
 struct command_delivery {
     uint32_t gateway;  // 0 = the act has no delivery
     uint64_t subscription;

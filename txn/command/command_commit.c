@@ -14,7 +14,6 @@
 // comparisons. A hash would find equal keys as fast, but not a key inside a range.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_context.h"
@@ -621,16 +620,6 @@ static uint64_t mutation_hash(const struct command_mutation *self) {
     const uint64_t hash = operation_hash(kind, self->key, slice_make(copy, value.size));
     mem_free(copy);
     return hash;
-}
-
-bool command_commit_may_be_named(struct slice encoded, uint32_t version) {
-    if (version >= CLUSTER_VERSION_2) { return true; }
-    // A home implies version 2, even if this node has not stored the upgrade yet.
-    struct command_commit_reader reader = command_commit_mutations(encoded);
-    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
-        if (shard_key_is_in_home(mutation.key)) { return true; }
-    }
-    return false;
 }
 
 uint64_t command_commit_name(struct slice encoded) {

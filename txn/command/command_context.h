@@ -72,7 +72,7 @@ struct slice command_writers_get(struct codec_reader *r);
 // --- Tracing ---
 // The W3C trace context of a call, as it travels in front of an encoded commit.
 // Invariants: a trace is not part of the request: neither hash of a commit depends on it, and it
-//             makes no commit fail. It is logged from cluster version 5 on.
+//             makes no commit fail.
 // Ownership:  plain values; views point into their input.
 
 #define COMMAND_TRACE_HEADER "traceparent"

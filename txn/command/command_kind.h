@@ -6,8 +6,6 @@
 // See:        docs/internals/request-paths.md "Adding a read RPC"
 #pragma once
 
-#include "dataplane/base/cluster_version.h"
-
 #include <stdbool.h>
 
 enum command_kind {
@@ -62,10 +60,8 @@ enum command_reach {
 struct command_traits {
     enum command_subject subject;
     enum command_reach reach;
-    bool mutates;                  // a lost answer leaves unknown whether the shard has changed
-    bool anywhere;                 // goes to a near replica, unless its snapshot is a strong one
-    enum cluster_version version;  // from which on nodes take it; 0 = all do
-    const char *feature;           // set with version: what the error for an older cluster calls it
+    bool mutates;   // a lost answer leaves unknown whether the shard has changed
+    bool anywhere;  // goes to a near replica, unless its snapshot is a strong one
 };
 
 static inline struct command_traits command_traits(enum command_kind kind) {
@@ -79,46 +75,27 @@ static inline struct command_traits command_traits(enum command_kind kind) {
     case COMMAND_PIN:
         return (struct command_traits){COMMAND_OF_RANGE, .reach = COMMAND_RANGE_SHARDS};
     case COMMAND_COUNT_ROWS:
-        return (struct command_traits){COMMAND_OF_RANGE, COMMAND_RANGE_SHARDS, .anywhere = true,
-                                       .version = CLUSTER_VERSION_3, .feature = "counting keys"};
+        return (struct command_traits){COMMAND_OF_RANGE, COMMAND_RANGE_SHARDS, .anywhere = true};
     case COMMAND_TXN_STATUS:
         return (struct command_traits){.subject = COMMAND_OF_OUTCOME};
     case COMMAND_VERSIONS:
         return (struct command_traits){.subject = COMMAND_OF_HISTORY};
     case COMMAND_OUTBOX:
-        return (struct command_traits){COMMAND_OF_EFFECTS, .version = CLUSTER_VERSION_3,
-                                       .feature = "the outbox"};
     case COMMAND_TALLY:
-        return (struct command_traits){COMMAND_OF_EFFECTS, .version = CLUSTER_VERSION_4,
-                                       .feature = "counting outbox messages"};
     case COMMAND_EXPORT:
-        return (struct command_traits){COMMAND_OF_EFFECTS,
-                                       .version = CLUSTER_VERSION_BACKUP_RECORDS,
-                                       .feature = "backing up the outbox"};
-    case COMMAND_IMPORT:
-        return (struct command_traits){.version = CLUSTER_VERSION_BACKUP_RECORDS,
-                                       .feature = "restoring the outbox"};
+        return (struct command_traits){.subject = COMMAND_OF_EFFECTS};
     case COMMAND_ACTS:
-        return (struct command_traits){
-            .mutates = true, .version = CLUSTER_VERSION_4, .feature = "outbox delivery"};
-    case COMMAND_RENEW:
-        return (struct command_traits){.version = CLUSTER_VERSION_4, .feature = "a watch"};
-    case COMMAND_SPLIT:
-        return (struct command_traits){.version = CLUSTER_VERSION_6,
-                                       .feature = "splitting a shard"};
-    case COMMAND_CEDE:
-        return (struct command_traits){.version = CLUSTER_VERSION_SHARD_MERGES,
-                                       .feature = "merging shards"};
-    case COMMAND_TICK:
-        return (struct command_traits){.version = CLUSTER_VERSION_STRICT,
-                                       .feature = "a strict keyspace"};
-    case COMMAND_RETAIN:
-        return (struct command_traits){.version = CLUSTER_VERSION_8, .feature = "pinning history"};
     case COMMAND_CATALOG:
     case COMMAND_PREPARE:
     case COMMAND_PREPARE_ALONE:
     case COMMAND_RESOLVE:
         return (struct command_traits){.mutates = true};
+    case COMMAND_IMPORT:
+    case COMMAND_RENEW:
+    case COMMAND_SPLIT:
+    case COMMAND_CEDE:
+    case COMMAND_TICK:
+    case COMMAND_RETAIN:
     case COMMAND_CLAIM:
     case COMMAND_KIND_COUNT:
         break;

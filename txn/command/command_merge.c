@@ -75,6 +75,10 @@ static enum status assignment_check(const struct command_merge *self, struct err
     return err_set(err, STATUS_INVALID_ARGUMENT, "the value is not valid for its type");
 }
 
+static bool is_increment(const struct command_merge *self) {
+    return self->returns || self->resets || self->expiry.kind != COMMAND_EXPIRES_NEVER;
+}
+
 static enum status increment_check(const struct command_merge *self, struct err *err) {
     if (!is_counter(self->type)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "sets and registers cannot have a TTL");
@@ -90,8 +94,7 @@ static enum status merge_check(const struct command_merge *self, struct err *err
     if (self->type < COMMAND_MERGE_COUNTER || self->type >= COMMAND_MERGE_TYPE_COUNT) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "unknown type %u", (unsigned)self->type);
     }
-    const enum status st =
-        command_merge_is_increment(self) ? increment_check(self, err) : STATUS_OK;
+    const enum status st = is_increment(self) ? increment_check(self, err) : STATUS_OK;
     if (st != STATUS_OK) { return st; }
     if (self->assigns) { return assignment_check(self, err); }
     if (is_counter(self->type)) { return counter_check(self, err); }
@@ -194,13 +197,9 @@ bool command_merge_replaces(const struct command_merge *self) {
     return self->assigns || self->resets;
 }
 
-bool command_merge_is_increment(const struct command_merge *self) {
-    return self->returns || self->resets || self->expiry.kind != COMMAND_EXPIRES_NEVER;
-}
-
 bool command_merge_shares(const struct command_merge *self) {
     return !self->removes && !self->assigns && self->home_op == COMMAND_HOME_NONE &&
-           !command_merge_is_increment(self);
+           !is_increment(self);
 }
 
 const char *command_rejection_text(uint32_t rejection) {

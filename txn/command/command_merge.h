@@ -44,7 +44,7 @@ enum command_home_op {
     // Gives at least `amount` to the home number `homes`, if that has so far received `min`.
     COMMAND_HOME_LOAN,
     // An empty register that stands for a client's delete. `homes` has a bit for each home whose
-    // stock rights are frozen. From CLUSTER_VERSION_HOME_STATES on.
+    // stock rights are frozen.
     COMMAND_HOME_DELETE,
     COMMAND_HOME_OP_COUNT
 };
@@ -57,8 +57,8 @@ enum command_rejection {
     COMMAND_REJECTED_NO_STOCK,
     COMMAND_REJECTED_STOCK_LEFT,
     COMMAND_REJECTED_HOME_LIMIT,
-    // From CLUSTER_VERSION_MERGE_CAUSES on. A shard only answers with these: replicas learn of an
-    // upgrade at different entries, so what they store must not depend on it.
+    // A shard only answers with these. It stores one of the above, as replicas of every release
+    // do for the same entry.
     COMMAND_REJECTED_WRONG_TYPE,
     COMMAND_REJECTED_OVERFLOW,
     COMMAND_REJECTED_SET_FULL,
@@ -76,7 +76,7 @@ struct command_merge {
     int64_t max;
     struct slice element;  // sets: the element, 1 byte or more; register: the value
     bool assigns;          // `element` is the whole value, which replaces what the key holds
-    // Counters, from CLUSTER_VERSION_INCREMENT on.
+    // Counters only.
     bool returns;                  // the outcome includes the new value
     bool resets;                   // starts from zero, whatever the key holds
     struct command_expiry expiry;  // of a counter that this creates; a time only with `assigns`
@@ -97,8 +97,6 @@ bool command_is_delete(const struct command_mutation *mutation);
 bool command_merge_is_counter(const struct command_merge *self);
 // Whether it ignores what the key holds.
 bool command_merge_replaces(const struct command_merge *self);
-// Whether it uses an option that needs CLUSTER_VERSION_INCREMENT.
-bool command_merge_is_increment(const struct command_merge *self);
 // Whether it may be prepared beside others of its type on one key. Removals, assignments and
 // increments may not: their order matters.
 bool command_merge_shares(const struct command_merge *self);

@@ -11,7 +11,6 @@
 
 enum { COMMAND_ORIGIN_TOPICS = 64, COMMAND_ORIGIN_SIZE_MAX = 5 + COMMAND_ORIGIN_TOPICS };
 
-// Needs CLUSTER_VERSION_OUTCOME_ORIGIN.
 struct command_origin {
     uint32_t keyspace;                      // 0 = the outcome was not restored
     uint8_t topics[COMMAND_ORIGIN_TOPICS];  // by current slot: 1 + the original one; 0 = the same

@@ -23,7 +23,7 @@ enum command_retain_action {
     COMMAND_RETAIN_FRONTIER,
     COMMAND_RETAIN_PIN,    // an id that is there gets the new timestamp and time
     COMMAND_RETAIN_UNPIN,  // also removes the follower and the command_backup with that id
-    // Sets a command_backup: saved up to `at`, due `ttl_us` later. CLUSTER_VERSION_BACKUP_ALERT.
+    // Sets a command_backup: saved up to `at`, due `ttl_us` later.
     COMMAND_RETAIN_BACKUP,
     // Makes all receipts cover every key, if the GC threshold has reached `at`. Only for a shard
     // whose receipts have keys.
@@ -49,7 +49,7 @@ struct command_retain {
     uint64_t ttl_us;  // PIN: from its entry on
     char owner[COMMAND_PIN_OWNER_SIZE];
     bool effects;  // PIN: as in command_pin
-    // PIN: if not zero, the pin must exist and last this long. CLUSTER_VERSION_PIN_RENEWAL.
+    // PIN: if not zero, the pin must exist and last this long.
     struct hlc_ts until_min;
     // CLAIM and SAVE take `id`, `at`, `ttl_us` and `until_min` as PIN does, and these:
     struct command_follower follower;  // with the same id and position, and without times

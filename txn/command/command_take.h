@@ -30,7 +30,7 @@ struct command_take {
     bool again;  // the page is overdue
     uint32_t room;
     uint32_t room_size;  // the effect that passes it is the page's last
-    bool reclaims;       // a new leader should ask what the consumer holds; CLUSTER_VERSION_RETRIES
+    bool reclaims;       // a new leader should ask what the consumer holds
 };
 void command_take_encode(struct codec_writer *w, const struct command_take *self);
 NODISCARD enum status command_take_decode(struct slice encoded, struct command_take *out);

@@ -54,7 +54,6 @@ struct command_tally {
     char reason[COMMAND_REASON_SIZE_MAX + 1];  // of a recent failure
 };
 // Writes the tallies of all topics, by slot, and the record behind which the next page begins.
-// A `due_us` other than 0 needs CLUSTER_VERSION_DUE_AGE.
 void command_tally_encode(struct codec_writer *w, const struct command_tally *tallies,
                           const struct command_effect *next);
 // Adds such a page to the tallies, and moves its request on: an empty key ends. STATUS_CORRUPT.

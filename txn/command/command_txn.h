@@ -36,12 +36,12 @@ struct command_prepare {
     struct hlc_ts begin;
     uint64_t request_hash;  // of the whole request: the same for all its parts and attempts
     // Every participant keeps the outcome, not the home alone, so that each of them tells another
-    // request under the id from a repeat. From cluster version 2 on; request_hash is the name of
-    // the request then (command_commit_name), and sent_hash that of its bytes, by which outcomes of
-    // version 1 know it.
+    // request under the id from a repeat. False only in old logs. Otherwise request_hash is the
+    // name of the request (command_commit_name), and sent_hash that of its bytes, by which outcomes
+    // of version 1 know it.
     bool known_everywhere;
     uint64_t sent_hash;
-    // command_commit_relays of the whole request: a full outbox takes it. From version 4 on.
+    // command_commit_relays of the whole request: a full outbox takes it.
     bool relays;
     uint32_t self;               // place of this part in participants; 0 = home
     uint32_t participant_count;  // 1 to COMMAND_PARTICIPANTS_MAX
@@ -79,7 +79,7 @@ bool command_anchors_next(struct slice *rest, struct slice *out_anchor);
 
 // --- Commits of one shard ---
 
-// A commit with the name of its request in front, as it goes to the log from cluster version 2 on:
+// A commit with the name of its request in front, as it goes to the log:
 // with more than one operation, bytes name a request in one order only.
 void command_named_encode(struct codec_writer *w, uint64_t name, struct slice commit);
 // The commit in the payload of an entry, whether it has a name or not. *out_name: 0 = it has none.

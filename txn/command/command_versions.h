@@ -22,9 +22,8 @@ struct command_versions {
     struct slice key;
     uint32_t limit;           // 1 to COMMAND_VERSIONS_MAX
     uint32_t value_size_max;  // bytes shown of each, to COMMAND_VERSIONS_VALUE_SIZE_MAX
-    // These need CLUSTER_VERSION_HISTORY.
-    struct hlc_ts before;  // only older versions; zero = no bound
-    bool full;             // whole values
+    struct hlc_ts before;     // only older versions; zero = no bound
+    bool full;                // whole values
 };
 NODISCARD enum status command_versions_check(const struct command_versions *self, struct err *err);
 void command_versions_encode(struct codec_writer *w, const struct command_versions *self);

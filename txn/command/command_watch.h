@@ -26,7 +26,6 @@ int command_place_compare(struct command_place a, struct command_place b);
 void command_place_encode(struct codec_writer *w, struct command_place place);
 struct command_place command_place_decode(struct codec_reader *r);
 
-// All but the first need CLUSTER_VERSION_WATCH_STANDBY.
 enum command_watch_mode {
     COMMAND_WATCH_FETCH,
     COMMAND_WATCH_STANDBY,  // be prepared to take over the feed; there is no reply
@@ -46,9 +45,9 @@ struct command_watch {
     struct hlc_ts need;  // answer as soon as this is closed; zero = only changes are urgent
     uint32_t page_size;  // the change that passes it is the page's last
     bool old_values;
-    bool expirations;  // needs CLUSTER_VERSION_WATCH_EXPIRY
+    bool expirations;
     enum command_watch_mode mode;
-    bool on_demand;  // a leader closes `need` at once; needs CLUSTER_VERSION_WATCH_DEMAND
+    bool on_demand;  // a leader closes `need` at once
 };
 void command_watch_encode(struct codec_writer *w, const struct command_watch *self);
 NODISCARD enum status command_watch_decode(struct slice encoded, struct command_watch *out);
@@ -58,7 +57,7 @@ enum command_changes_state {
     COMMAND_CHANGES_WALKING,  // the replica has closed more, but has to scan first
     COMMAND_CHANGES_UNLED,    // it has no leader or is behind it, so its silence means nothing
     COMMAND_CHANGES_REFUSED,  // it has no whole copy of the range
-    COMMAND_CHANGES_TOO_OLD,  // the place lies below its frontier gc; from cluster version 8 on
+    COMMAND_CHANGES_TOO_OLD,  // the place lies below its frontier gc
     COMMAND_CHANGES_READY,    // the reply to a probe
     COMMAND_CHANGES_STATE_COUNT
 };
@@ -67,19 +66,18 @@ struct command_changes {
     uint64_t feed;
     uint64_t number;
     enum command_changes_state state;
-    struct command_place next;  // TOO_OLD, from CLUSTER_VERSION_HISTORY: where a watch could start
+    struct command_place next;  // TOO_OLD: where a watch could start
     struct slice rows;
     struct hlc_ts latest;       // of the rows; decoding finds it
     struct hlc_ts next_expiry;  // with expirations: when to have the shard close more; zero = never
-    // Spans the restores between the requested place and `next`. Only a cluster at
-    // CLUSTER_VERSION_FENCE has any.
+    // Spans the restores between the requested place and `next`.
     struct command_gap gap;
 };
 void command_changes_encode(struct codec_writer *w, const struct command_changes *self);
 // Verifies the rows too.
 NODISCARD enum status command_changes_decode(struct slice encoded, struct command_changes *out);
 
-// A row is the key as a slice, and two rows of a read; from cluster version 11 on with their types.
+// A row is the key as a slice, and two rows of a read, with their types.
 struct command_change {
     struct slice key;
     struct command_row now;

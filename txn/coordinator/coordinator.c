@@ -4,9 +4,9 @@
 // same answers.
 //
 //               all PREPARED, or one COMMITTED             all resolved
-//   PREPARING ------------------------------> COMMITTING ---------------> FORGETTING ---> DONE
-//       |                                                                                   ^
-//       +---- one ABORTED ----> ABORTING ---- all resolved ---------------------------------+
+//   PREPARING ------------------------------> COMMITTING ---------------> DONE
+//       |                                                                   ^
+//       +---- one ABORTED ----> ABORTING ---- all resolved -----------------+
 //
 // All PREPARED aborts as well, when something that was read or required has expired by c. Neither p
 // nor `until` of a record ever changes, so each recoverer comes to the same end.
@@ -74,8 +74,6 @@ enum coordinator_send coordinator_next(const struct coordinator *self, uint32_t 
             return COORDINATOR_SEND_NOTHING;
         }
         return p->resolved ? COORDINATOR_SEND_NOTHING : COORDINATOR_SEND_ABORT;
-    case COORDINATOR_FORGETTING:
-        return p->forgotten ? COORDINATOR_SEND_NOTHING : COORDINATOR_SEND_FORGET;
     case COORDINATOR_DONE:
     case COORDINATOR_PHASE_COUNT:
         break;
@@ -105,8 +103,7 @@ static bool all_resolved(const struct coordinator *self) {
 // --- Decisions ---
 
 static void finish_commit_if_resolved(struct coordinator *self) {
-    if (!all_resolved(self)) { return; }
-    self->phase = self->skips_forget ? COORDINATOR_DONE : COORDINATOR_FORGETTING;
+    if (all_resolved(self)) { self->phase = COORDINATOR_DONE; }
 }
 
 static void decide_commit(struct coordinator *self, struct hlc_ts commit) {
@@ -318,15 +315,6 @@ static void on_answer_aborting(struct coordinator *self, uint32_t i, enum coordi
     }
 }
 
-static void on_answer_forgetting(struct coordinator *self, uint32_t i, enum coordinator_send sent) {
-    if (sent != COORDINATOR_SEND_FORGET) { return; }
-    self->participants[i].forgotten = true;
-    for (uint32_t k = 0; k < self->count; k++) {
-        if (!self->participants[k].forgotten) { return; }
-    }
-    self->phase = COORDINATOR_DONE;
-}
-
 void coordinator_on_answer(struct coordinator *self, uint32_t i, enum coordinator_send sent,
                            const struct command_txn_answer *answer) {
     ASSERT(i < self->count && sent != COORDINATOR_SEND_NOTHING);
@@ -341,9 +329,6 @@ void coordinator_on_answer(struct coordinator *self, uint32_t i, enum coordinato
         return;
     case COORDINATOR_ABORTING:
         on_answer_aborting(self, i, sent, answer);
-        return;
-    case COORDINATOR_FORGETTING:
-        on_answer_forgetting(self, i, sent);
         return;
     case COORDINATOR_DONE:
     case COORDINATOR_PHASE_COUNT:
@@ -373,14 +358,13 @@ void coordinator_check(const struct coordinator *self) {
     const bool aborted = self->result == COORDINATOR_ABORTED;
     ASSERT_IF(self->phase == COORDINATOR_PREPARING, !committed && !aborted);
     ASSERT_IF(self->phase == COORDINATOR_COMMITTING, committed);
-    ASSERT_IF(self->phase == COORDINATOR_FORGETTING, committed && all_resolved(self));
     ASSERT_IF(self->phase == COORDINATOR_ABORTING, !committed && !all_resolved(self));
     ASSERT_IF(self->phase == COORDINATOR_DONE, (committed || aborted) && all_resolved(self));
     ASSERT_IF(aborted, self->participants[0].resolved);
     ASSERT_IF(self->has_outcome, !committed && self->phase != COORDINATOR_PREPARING);
     for (uint32_t i = 0; i < self->count; i++) {
         const struct coordinator_participant *p = &self->participants[i];
-        ASSERT_IF(self->phase == COORDINATOR_PREPARING, !p->resolved && !p->forgotten);
+        ASSERT_IF(self->phase == COORDINATOR_PREPARING, !p->resolved);
         ASSERT_IF(self->phase == COORDINATOR_PREPARING && p->postponed,
                   has_other_under_way(self, i));
         ASSERT_IF(p->resolved && !committed, p->state == COMMAND_TXN_ABORTED);

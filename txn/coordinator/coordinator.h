@@ -16,7 +16,6 @@ enum coordinator_phase {
     COORDINATOR_PREPARING,
     COORDINATOR_COMMITTING,  // told or to be told committed; COMMIT goes to all
     COORDINATOR_ABORTING,    // it cannot commit; ABORT goes to all that may hold a record
-    COORDINATOR_FORGETTING,  // all committed; FORGET goes to all
     COORDINATOR_DONE,
     COORDINATOR_PHASE_COUNT
 };
@@ -28,7 +27,6 @@ enum coordinator_send {
     COORDINATOR_SEND_PROBE,
     COORDINATOR_SEND_COMMIT,
     COORDINATOR_SEND_ABORT,  // to the arbiter with the outcome, when coordinator_wants_outcome
-    COORDINATOR_SEND_FORGET,
 };
 
 enum coordinator_result {
@@ -43,7 +41,6 @@ struct coordinator_participant {
     bool in_flight;  // a request is out; its answer or failure will be reported
     bool sent;       // a request was out: it may hold a record
     bool resolved;   // has answered the decision
-    bool forgotten;
     bool silent;     // a prepare ended without an answer: probe from now on
     bool postponed;  // its prepare is resent once another participant is prepared
 };
@@ -51,9 +48,8 @@ struct coordinator_participant {
 struct coordinator {
     enum coordinator_phase phase;
     enum coordinator_result result;
-    bool recovering;    // begun by a participant: everybody is probed, nobody prepared
-    bool skips_forget;  // set by the caller: a watermark tells participants instead
-    bool has_room;      // a part was prepared while none was postponed, and none was resent since
+    bool recovering;  // begun by a participant: everybody is probed, nobody prepared
+    bool has_room;    // a part was prepared while none was postponed, and none was resent since
     // The participant that is prepared before any other is asked; `count` = all are asked at once.
     uint32_t first;
     // Set by the caller: the participant that every request with this id has, or else the home. It

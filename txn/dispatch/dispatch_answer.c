@@ -9,7 +9,7 @@
 
 enum {
     SUSPECT_TIMES = 4,  // of the visibility time
-    // Of the records that one entry rewrites. Only gateways of release 0.2 send that many failures.
+    // Of the records that one entry rewrites. A correct gateway sends fewer failures.
     COPIED_SIZE_MAX = 2 * COMMAND_FAILURES_MAX * COMMAND_EFFECT_PAYLOAD_SIZE_MAX,
 };
 

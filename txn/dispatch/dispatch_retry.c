@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The leader computes retry state and logs the result. Its table in memory runs ahead of the
-// records, keeps delays on the monotonic clock, and is all there is below cluster version 11.
+// records, and keeps delays on the monotonic clock.
 #include "dataplane/base/utf8.h"
 #include "txn/dispatch/dispatch_internal.h"
 
@@ -195,10 +195,7 @@ bool dispatch__fail(struct dispatch_lead *lead, const struct dispatch_line *line
             (backs_off ? backoff_ns(self, delivery) : (uint64_t)act->later_ms * DISPATCH_MS);
         remember(lead, &act->effect, failure);
     }
-    // A gateway that sends a delivery knows of the upgrade, even if this node does not yet.
-    const bool durable =
-        act->delivery.gateway != 0 || env_has_version(self->config.env, CLUSTER_VERSION_RETRIES);
-    if (durable && (!unstarted || act->later_ms > COMMAND_UNLOGGED_MS_MAX)) {
+    if (!unstarted || act->later_ms > COMMAND_UNLOGGED_MS_MAX) {
         log_state(self, &act->effect, &failure, w);
     }
     return dead;

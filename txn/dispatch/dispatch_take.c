@@ -226,14 +226,10 @@ struct dispatch_taker *dispatch__taker(struct dispatch_topic *topic, struct node
     return taker;
 }
 
-// From version 11 on the gateway has reported what the consumer held, so the rest never reached it.
-static void leave(struct dispatch *self, struct dispatch_taker *taker) {
+// The gateway has reported what the consumer held, so the rest never reached it.
+static void leave(struct dispatch_taker *taker) {
     while (taker->out != NULL) {
-        if (env_has_version(self->config.env, CLUSTER_VERSION_RETRIES)) {
-            dispatch__wake(taker->out);
-        } else {
-            dispatch__park(taker->out, true);
-        }
+        dispatch__wake(taker->out);
     }
     dispatch__taker_destroy(taker);
 }
@@ -243,7 +239,7 @@ enum status dispatch_on_take(struct dispatch *self, struct node_id from, struct 
     if (command_take_decode(body, &take) != STATUS_OK) { return STATUS_CORRUPT; }
     if (take.kind == COMMAND_TAKE_LEAVE) {
         struct dispatch_taker *taker = find_taker(self, from, take.subscription);
-        if (taker != NULL) { leave(self, taker); }
+        if (taker != NULL) { leave(taker); }
     } else {
         struct dispatch_topic *topic = dispatch__topic(self, take.keyspace, take.topic);
         take_page(dispatch__taker(topic, from, take.subscription), &take);

@@ -48,10 +48,7 @@ static enum status count(struct tallying *self) {
     if (line != self->line) {
         const uint64_t due_us = outbox_due_us(at, &row);
         tally->sums[state_of(self, &row)]++;
-        if (env_has_version(config->env, CLUSTER_VERSION_DUE_AGE) &&
-            (tally->due_us == 0 || due_us < tally->due_us)) {
-            tally->due_us = due_us;
-        }
+        if (tally->due_us == 0 || due_us < tally->due_us) { tally->due_us = due_us; }
     }
     self->line = line;
     if (tally->sums[COMMAND_SUM_EFFECTS]++ == 0) { tally->oldest = HLC_MAX; }

@@ -337,9 +337,6 @@ static void take_failure(struct part *part, enum status st, struct slice detail)
     part->next = NULL;
     if (self->config.goal == FENCE_BROADCAST) {
         self->result.skipped++;
-    } else if (self->config.goal == FENCE_FLOOR && st == STATUS_INVALID_ARGUMENT) {
-        (void)err_set(&self->result.err, STATUS_NOT_SUPPORTED,
-                      "a shard's leader runs an older release");
     } else {
         if (detail.size == 0) { detail = slice_from_string(status_text(st)); }
         (void)err_set(&self->result.err, st, "%.*s", (int)detail.size, (const char *)detail.data);

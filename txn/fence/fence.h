@@ -29,7 +29,7 @@ struct fence_config {
     // RAISE takes its restore and note, and begins a new run for run 0.
     // DECIDE and LIFT also take the decision.
     struct command_fence_order order;
-    // FLOOR releases the pins of `backup follow` instead of failing. CLUSTER_VERSION_SWAP_BACKUPS.
+    // FLOOR releases the pins of `backup follow` instead of failing.
     bool overrides_followers;
     struct command_retain alert;
     struct command_retain hold;

@@ -151,23 +151,11 @@ static bool is_taken_as_strict(struct gateway *self, struct router_call *call) {
            gateway__strict_start(self, call);
 }
 
-// A commit goes on without its trace where older replicas would not decode it, and where the trace
-// would make it too large.
-static void fit_trace(const struct gateway *self, struct router_call *call) {
-    if (call->kind == COMMAND_COMMIT && (command_commit_is_too_large(call->payload) ||
-                                         !env_has_version(self->config.env, CLUSTER_VERSION_5))) {
+// A commit goes on without its trace where the trace would make it too large.
+static void fit_trace(struct router_call *call) {
+    if (call->kind == COMMAND_COMMIT && command_commit_is_too_large(call->payload)) {
         call->payload = command_trace_skip(call->payload);
     }
-}
-
-// Leaders do not check stamps, because they may learn of the upgrade later than the gateway.
-static const char *why_too_new(const struct gateway *self, const struct router_call *call) {
-    const uint32_t version = env_version(self->config.env);
-    if (version < CLUSTER_VERSION_PROVENANCE && call->kind == COMMAND_COMMIT &&
-        command_stamp_of(call->payload).size > 0) {
-        return "notes and provenance require cluster version 12: run `lightcone cluster upgrade`";
-    }
-    return command_too_new(call->kind, call->payload, version);
 }
 
 static void dispatch(struct gateway *self, struct router_call *call) {
@@ -213,17 +201,10 @@ void gateway__start(struct gateway *self, struct router_call *call) {
     ASSERT(call->kind >= COMMAND_COMMIT && call->kind < COMMAND_KIND_COUNT);
     const bool before = self->may_start;
     self->may_start = true;
-    fit_trace(self, call);
-    const char *too_new = why_too_new(self, call);
+    fit_trace(call);
+    const char *too_new = command_too_new(call->kind, call->payload, env_version(self->config.env));
     if (self->closing) {
         gateway__end_call(call, STATUS_CANCELLED, "the node is stopping");
-    } else if (!env_has_version(self->config.env, command_traits(call->kind).version)) {
-        const struct command_traits traits = command_traits(call->kind);
-        struct err err;
-        (void)err_set(&err, STATUS_FAILED_PRECONDITION,
-                      "%s requires cluster version %d: run `lightcone cluster upgrade`",
-                      traits.feature, traits.version);
-        gateway__end_call(call, err.status, err.message);
     } else if (too_new != NULL) {
         gateway__end_call(call, STATUS_INVALID_ARGUMENT, too_new);
     } else if (is_kept_out(self, call) || is_taken_as_strict(self, call)) {

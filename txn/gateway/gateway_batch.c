@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Resolutions of all transactions and recoveries, gathered by shard: one entry of a shard's log
 // takes what a turn has for it. That makes thousands of leftovers of one gateway cost a handful of
-// entries, and FORGET, which is in no hurry, costs none where something else goes out anyway.
+// entries.
 //
 // An entry that ends in silence, or meets a split, is silence for each resolution in it; each is
 // sent again by whoever wants it, to where its anchor lies then.
@@ -108,8 +108,6 @@ static enum command_decision decision_of(enum coordinator_send send) {
         return COMMAND_DECIDE_COMMIT;
     case COORDINATOR_SEND_ABORT:
         return COMMAND_DECIDE_ABORT;
-    case COORDINATOR_SEND_FORGET:
-        return COMMAND_DECIDE_FORGET;
     case COORDINATOR_SEND_PROBE:
     case COORDINATOR_SEND_NOTHING:
     case COORDINATOR_SEND_PREPARE:
@@ -210,11 +208,7 @@ bool gateway__batch_add(struct gateway_txn *txn, uint32_t member, enum coordinat
     }
     if (!fits) { return false; }
     add_ref(batch, (struct gateway_ref){txn->txn, txn->place, member, txn->generation, send});
-    const uint64_t now = gateway__now(self);
-    const bool hurry = send != COORDINATOR_SEND_FORGET || batch->count == COMMAND_RESOLUTIONS_MAX;
-    if (hurry || batch->count == 1) {
-        heap_put(&self->batch_timers, &batch->timer, hurry ? now : now + GATEWAY_FORGET_NS);
-    }
+    heap_put(&self->batch_timers, &batch->timer, gateway__now(self));
     return true;
 }
 

@@ -216,9 +216,7 @@ static void step(struct gateway *gateway) {
         return;
     }
     self->is_forgetting = true;
-    const bool ends_rivals = env_has_version(gateway->config.env, CLUSTER_VERSION_RIVALS_END);
-    send_forgets(gateway, shard, batch->items, batch->count,
-                 ends_rivals ? batch->newest : HLC_ZERO);
+    send_forgets(gateway, shard, batch->items, batch->count, batch->newest);
 }
 
 // --- The gateway's hooks ---

@@ -39,9 +39,8 @@ static const char *refusal_of(const struct command_mutation *mutation,
 
 uint16_t gateway__frozen_homes(const struct gateway *self, struct slice key) {
     const struct gateway_config *config = &self->config;
-    return config->homes_of != NULL && env_has_version(config->env, CLUSTER_VERSION_HOME_STATES)
-               ? config->homes_of(config->ctx, shard_keyspace_of(key)).frozen
-               : 0;
+    return config->homes_of != NULL ? config->homes_of(config->ctx, shard_keyspace_of(key)).frozen
+                                    : 0;
 }
 
 void gateway__home_start(struct gateway *self, struct router_call *call) {

@@ -25,7 +25,6 @@ enum {
 };
 #define GATEWAY_PREPARES_SIZE_MAX (UINT64_C(64) << 20)   // of one transaction
 #define GATEWAY_LINGER_NS         UINT64_C(10000000000)  // then a decision is left to recovery
-#define GATEWAY_FORGET_NS         UINT64_C(200000000)    // how long forgets gather
 #define GATEWAY_RESOLVE_NS        UINT64_C(2000000000)   // until a batch counts as silent
 
 // --- Transactions, and recoveries of those of others: gateway_txn.c ---
@@ -76,8 +75,7 @@ struct gateway_txn {
     uint64_t request_hash;
     uint64_t user;  // as in command_outcome
     uint64_t sent_hash;
-    bool known_everywhere;  // by each participant: command_prepare
-    bool relays;            // see command_prepare
+    bool relays;  // see command_prepare
     struct coordinator coordinator;
     struct coordinator_participant *participants;
     struct gateway_member *members;

@@ -308,7 +308,7 @@ enum status gateway_split_commit(struct gateway_split *self, const struct shard_
     self->last = 0;
     st = walk_all(&walk, encoded, &homes);
     ASSERT(st == STATUS_OK);
-    if (self->home_by_first_key) { self->parts[0].anchor = home_key(&homes); }
+    self->parts[0].anchor = home_key(&homes);
     return st;
 }
 

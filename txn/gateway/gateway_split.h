@@ -21,8 +21,9 @@ enum { GATEWAY_OPS_MAX = 4 * COMMAND_OPS_MAX };  // of all parts, after cutting
 struct gateway_part {
     struct shard_id shard;
     uint64_t epoch;
-    // The smallest key of the part; the bare keyspace prefix, where a span begins there. See also
-    // home_by_first_key.
+    // The smallest key of the part; the bare keyspace prefix, where a span begins there. The
+    // anchor of the home is the key that made it the home: repeats and TxnStatus ask there,
+    // wherever a border is made later.
     struct slice anchor;
     uint32_t read_at;  // first in the split's reads
     uint32_t read_count;
@@ -33,9 +34,6 @@ struct gateway_part {
 };
 
 struct gateway_split {
-    // In: the anchor of the home is the key that made it the home. Repeats and TxnStatus ask there,
-    // wherever a border is made later.
-    bool home_by_first_key;
     struct txn_id txn;
     struct hlc_ts snapshot;
     struct command_trace trace;                // goes with each part that emits

@@ -115,22 +115,18 @@ static void tell_committed(struct gateway_txn *txn) {
     end_outcome(txn, &outcome);
 }
 
-// Before this node has heard of version 2 its prepares name the request by the bytes alone, while
-// another gateway may have committed it under its name.
 static bool is_of_request(const struct gateway_txn *txn, const struct command_outcome *outcome) {
     const uint64_t hash = outcome->request_hash;
     if (outcome->origin.keyspace != 0) {
         return command_origin_matches(&outcome->origin, txn->call->payload, hash);
     }
-    return hash == txn->request_hash || hash == txn->sent_hash ||
-           (!txn->known_everywhere && hash == command_commit_name(txn->call->payload));
+    return hash == txn->request_hash || hash == txn->sent_hash;
 }
 
 static void tell_kept(struct gateway_txn *txn) {
     const struct command_outcome *outcome = &txn->coordinator.outcome;
     const bool settled = outcome->status == STATUS_CANCELLED;
-    const bool refused =
-        txn->known_everywhere && txn->coordinator.why.reason == COMMAND_REASON_OTHER_REQUEST;
+    const bool refused = txn->coordinator.why.reason == COMMAND_REASON_OTHER_REQUEST;
     if (refused || (!settled && !is_of_request(txn, outcome))) {
         end_text(txn, STATUS_INVALID_ARGUMENT, true, text_reused);
     } else {

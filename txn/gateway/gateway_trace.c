@@ -13,8 +13,6 @@ static enum trace_what what_of(enum coordinator_send send) {
         return TRACE_COMMIT;
     case COORDINATOR_SEND_ABORT:
         return TRACE_ABORT;
-    case COORDINATOR_SEND_FORGET:
-        return TRACE_FORGET;
     case COORDINATOR_SEND_NOTHING:
         break;
     }

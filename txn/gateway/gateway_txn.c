@@ -197,8 +197,6 @@ void gateway__txn_begin(struct gateway_txn *txn, uint32_t count) {
         txn->members[i] = (struct gateway_member){.txn = txn};
     }
     coordinator_init(&txn->coordinator, txn->participants, count, txn->recovering);
-    txn->coordinator.skips_forget =
-        env_has_version(txn->gateway->config.env, CLUSTER_VERSION_RECEIPTS);
     txn->begins_at_full = false;
     txn->home = (struct command_certificate){0};
     txn->generation++;
@@ -237,7 +235,7 @@ static enum status encode_prepare(struct gateway_txn *txn, const struct gateway_
         .attempt = txn->attempt,
         .begin = txn->begin,
         .request_hash = txn->request_hash,
-        .known_everywhere = txn->known_everywhere,
+        .known_everywhere = true,
         .sent_hash = txn->sent_hash,
         .relays = txn->relays,
         .self = i,
@@ -290,9 +288,7 @@ static void begin_where_refused(struct gateway_txn *txn, const struct gateway_sp
     for (uint32_t i = 0; descriptor != NULL && i < split->part_count; i++) {
         if (!shard_id_equal(split->parts[i].shard, descriptor->id)) { continue; }
         MARK("gateway.begins_alone");
-        if (env_has_version(txn->gateway->config.env, CLUSTER_VERSION_STARVING_CLAIMS)) {
-            gateway__claims_release(txn->gateway, txn->txn);
-        }
+        gateway__claims_release(txn->gateway, txn->txn);
         coordinator_begin_with(&txn->coordinator, i, &why);
         return;
     }
@@ -310,12 +306,8 @@ static void begin_attempt(struct gateway_txn *txn, const struct gateway_split *s
     txn->attempt = (struct txn_attempt){now.v, (uint32_t)env_random(self->config.env)};
     if (txn->begin.v == 0) { txn->begin = now; }
     txn->sent_hash = command_commit_plain_hash(txn->call->payload);
-    txn->known_everywhere =
-        command_commit_may_be_named(txn->call->payload, env_version(self->config.env));
-    txn->request_hash =
-        txn->known_everywhere ? command_commit_name(txn->call->payload) : txn->sent_hash;
-    txn->relays = env_has_version(self->config.env, CLUSTER_VERSION_4) &&
-                  command_commit_relays(txn->call->payload);
+    txn->request_hash = command_commit_name(txn->call->payload);
+    txn->relays = command_commit_relays(txn->call->payload);
     gateway__txn_begin(txn, split->part_count);
     for (uint32_t i = 0; split->registration.key.size > 0 && i < split->part_count; i++) {
         if (shard_id_equal(split->parts[i].shard, split->id_shard)) {
@@ -366,7 +358,6 @@ static void begin_by_split(struct gateway_txn *txn, enum status st, const struct
 }
 
 static enum status cut(struct gateway *self, const struct router_call *call, struct err *err) {
-    self->split.home_by_first_key = env_has_version(self->config.env, CLUSTER_VERSION_6);
     return gateway_split_commit(&self->split, self->config.map, call->payload, err);
 }
 

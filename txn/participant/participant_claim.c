@@ -106,7 +106,6 @@ bool participant__exec_claim(struct participant_exec *self, struct replica *repl
 static uint64_t starved_ns(const struct participant_exec *self,
                            const struct participant_claim *claim) {
     struct participant *participant = self->participant;
-    if (!env_has_version(participant->config.env, CLUSTER_VERSION_STARVING_CLAIMS)) { return 0; }
     const uint64_t held_us = (participant__now(participant) - claim->since_ns) / 1000;
     const uint64_t claimed_us = participant__wall(participant) - held_us;
     const uint64_t age_ns = (claimed_us - min_u64(claimed_us, hlc_wall_us(claim->begin))) * 1000;
@@ -203,10 +202,7 @@ static void give_way(const struct participant_exec *self, struct slice commit,
     struct participant *participant = self->participant;
     struct command_commit_reader reader;
     struct command_span read;
-    if (!env_has_version(participant->config.env, CLUSTER_VERSION_STARVING_CLAIMS) ||
-        command_commit_open(&reader, commit) != STATUS_OK) {
-        return;
-    }
+    if (command_commit_open(&reader, commit) != STATUS_OK) { return; }
     const struct participant_blocker blocker = {other->txn, .begin = other->begin};
     while (reader.reads_left > 0 && command_commit_next_read(&reader, &read) == STATUS_OK) {
         const struct participant_claim *own = participant_claims_find(

@@ -102,10 +102,6 @@ bool participant__exec_fence(struct participant_exec *self, struct replica *repl
         participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the fence request");
         return true;
     }
-    if (!env_has_version(participant->config.env, CLUSTER_VERSION_FENCE)) {
-        participant__refuse(out, STATUS_UNAVAILABLE, "the upgrade has not reached the leader yet");
-        return true;
-    }
     // So the emits that are proposed behind this entry, before it is applied, are checked too.
     if (order.action == COMMAND_FENCE_TOPICS &&
         !dispatch_has_catalog(participant->config.dispatch, order.version)) {

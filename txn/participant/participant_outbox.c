@@ -110,10 +110,6 @@ bool participant__exec_acts(struct participant_exec *self, struct replica *repli
 bool participant__refuses_emits(const struct participant_exec *self, struct txn_id txn,
                                 struct slice commit, bool relays, struct command_response *out) {
     const struct participant_config *config = &self->participant->config;
-    if (!env_has_version(config->env, CLUSTER_VERSION_4) &&
-        participant__fence(self)->topics_version == 0) {
-        return false;
-    }
     const enum status st = dispatch_check_emits(config->dispatch, self->shard, commit);
     const bool full = st == STATUS_RESOURCE_EXHAUSTED;
     if (st == STATUS_OK || (full && (relays || command_commit_relays(commit)))) { return false; }

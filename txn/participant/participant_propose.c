@@ -452,9 +452,6 @@ static void name_request(struct participant_exec *self, const struct command_com
                          struct buf *entry) {
     const uint32_t count = commit->read_count + commit->condition_count + commit->mutation_count;
     if (count < 2 && !may_differ_on_retry(self->payload)) { return; }
-    if (!command_commit_may_be_named(self->payload, env_version(self->participant->config.env))) {
-        return;
-    }
     struct codec_writer w;
     codec_writer_init(&w, entry);
     command_named_encode(&w, command_commit_name(self->payload), self->payload);

@@ -603,9 +603,7 @@ static bool exec_closed(struct participant_exec *self, struct replica *replica,
     if (replica_is_leader(replica)) {
         // What is proved to be the present is not too old, whatever its timestamp: no need to wait
         // until a majority has a later ceiling. Gateways that want a late timestamp say so.
-        if (env_has_version(self->participant->config.env, CLUSTER_VERSION_2)) {
-            self->read.at_least = self->snapshot.at_least;
-        }
+        self->read.at_least = self->snapshot.at_least;
         return exec_strong(self, replica, out);
     }
     if (may_close_soon(self, replica) &&

@@ -89,9 +89,6 @@ static bool has_lock_older_than(const struct participant_exec *self, uint64_t ag
 // would only block others too.
 static uint64_t request_lease_ns(const struct participant_exec *self, struct slice commit) {
     if (is_join(commit)) { return LEASE_NS; }
-    if (!env_has_version(self->participant->config.env, CLUSTER_VERSION_STARVING_CLAIMS)) {
-        return 0;
-    }
     const uint64_t held_ns =
         LOCK_ROUND_TRIPS * participant__farthest_ns(self->participant, self->shard);
     const uint64_t lease_ns = LEASE_NS + held_ns;

@@ -10,10 +10,6 @@
 // Answers that come sooner say nothing of their waits, so that the usual one stays as small.
 enum { TOLD_WAIT_US_MIN = 10000 };
 
-static bool tells_waits(const struct participant *self) {
-    return self->config.tells_waits && env_has_version(self->config.env, CLUSTER_VERSION_5);
-}
-
 // All attempts of a call have the same index.
 static size_t index_of(struct node_id gateway, uint64_t id) {
     enum { NODE_STRIDE = 397 };  // keeps the low places of different gateways apart
@@ -124,7 +120,7 @@ static void serve(struct participant *self, struct node_id from,
     served->exec.participant = self;
     served->exec.owner = owner;
     served->exec.done = served_done;
-    served->exec.story = tells_waits(self) ? &served->story : NULL;
+    served->exec.story = self->config.tells_waits ? &served->story : NULL;
     served->from = from;
     served->id = request->id;
     struct participant_served **head = &self->running[bucket_of(from, request->id)];
@@ -154,7 +150,7 @@ enum status participant_on_request(struct participant *self, struct node_id from
         const struct command_response answer = {
             .status = belief == PARTICIPANT_UNDECIDED ? STATUS_UNAVAILABLE : STATUS_CLOCK_AHEAD,
             .detail = SLICE_LITERAL("the gateway's clock is too far ahead of the replica's"),
-            .waits.us[COMMAND_WAIT_CLOCK] = tells_waits(self)};
+            .waits.us[COMMAND_WAIT_CLOCK] = self->config.tells_waits};
         respond(self, from, request.id, &answer);
         return STATUS_OK;
     }

@@ -434,8 +434,7 @@ static struct command_request make_request(struct router_slot *slot, uint64_t no
         .hlc = hlc_peek(self->config.hlc, router__wall(self)),
         .budget_us = budget_us > 0 ? budget_us : 1,
         .payload = slot->call->payload,
-        .privileged =
-            slot->call->privileged && env_has_version(self->config.env, CLUSTER_VERSION_PRIVILEGE),
+        .privileged = slot->call->privileged,
         .order = slot->call->order,
     };
 }

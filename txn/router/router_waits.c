@@ -23,10 +23,6 @@ void router__note_answer(struct router_slot *slot, struct node_id from,
     }
     if (command_waits_us(&response->waits) > 0) {
         story_explain(story, router__now(slot->router), &response->waits);
-    } else if (leads && response->status == STATUS_UNAVAILABLE &&
-               story->cause == COMMAND_WAIT_PEER) {
-        // Before version 5 a leader says that much: a lock was in the way.
-        story_blame(story, COMMAND_WAIT_LOCK);
     }
 }
 

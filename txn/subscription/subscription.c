@@ -144,8 +144,7 @@ static uint32_t page_size(const struct subscription *self) {
 
 static void send_take(struct subscription *self, const struct source *source,
                       enum command_take_kind kind) {
-    const bool reclaims =
-        self->config.progress != NULL && env_has_version(self->table->env, CLUSTER_VERSION_RETRIES);
+    const bool reclaims = self->config.progress != NULL;
     struct codec_writer w = codec_rewrite(&self->message);
     command_take_encode(&w, &(struct command_take){.subscription = self->id,
                                                    .page = source->page,

@@ -36,23 +36,15 @@ static uint64_t visibility_ns(const struct subscription *self) {
 
 // --- Consumer responses ---
 
-// Adapts a consumer's response to the cluster version. Returns false if that version does not
-// support it.
-static bool address(const struct subscription *self, struct command_act *act) {
-    if (env_has_version(self->table->env, CLUSTER_VERSION_RETRIES)) {
-        act->delivery.gateway = act->kind == COMMAND_DONE ? 0 : self->table->self.v;
-        act->delivery.subscription = self->id;
-    } else if (act->kind == COMMAND_UNSTARTED) {
-        act->kind = COMMAND_LATER;
-        act->later_ms += act->later_ms == 0;
-    } else if (command_act_abandons(act->kind)) {
-        return false;
-    }
-    return true;
+// Adds the subscription to a consumer's response.
+static void address(const struct subscription *self, struct command_act *act) {
+    act->delivery.gateway = act->kind == COMMAND_DONE ? 0 : self->table->self.v;
+    act->delivery.subscription = self->id;
 }
 
 static void report(struct subscription *self, struct command_act act) {
-    if (address(self, &act)) { subscription_answers_report(&self->answers, &act); }
+    address(self, &act);
+    subscription_answers_report(&self->answers, &act);
 }
 
 static void report_held(const struct held *held, struct command_act act) {
@@ -252,7 +244,7 @@ void subscription_answer(struct subscription *self, const struct command_act *ac
         report_held(held, (struct command_act){.kind = COMMAND_UNSTARTED});
         release(self, held);
     }
-    (void)address(self, &answer);
+    address(self, &answer);
     subscription_answers_add(&self->answers, &answer);
 }
 

@@ -45,9 +45,9 @@ struct watch_config {
     // Tells that there may be changes to take, or more is resolved. Must not call the watch.
     void (*wake)(void *ctx);
     void *ctx;
-    bool expirations;  // needs CLUSTER_VERSION_WATCH_EXPIRY
-    bool progress;     // includes the changes of a home's progress key
-    uint64_t owner;    // in the pools
+    bool expirations;
+    bool progress;   // includes the changes of a home's progress key
+    uint64_t owner;  // in the pools
     // Fetches from leaders, which answer without delay. The changes of one timestamp come in
     // key order.
     bool on_demand;

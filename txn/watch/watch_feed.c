@@ -274,8 +274,7 @@ static void ask(struct watch_feed *feed, struct shard_id shard, struct node_id n
                 enum command_watch_mode mode) {
     struct watch *watch = feed->watch;
     feed->need = lacks(feed, watch->need) ? watch->need : HLC_ZERO;
-    const bool on_demand = watch->config.on_demand && mode == COMMAND_WATCH_FETCH &&
-                           env_has_version(watch->table->env, CLUSTER_VERSION_WATCH_DEMAND);
+    const bool on_demand = watch->config.on_demand && mode == COMMAND_WATCH_FETCH;
     struct codec_writer w = codec_rewrite(&watch->message);
     command_watch_encode(&w, &(struct command_watch){
                                  .feed = feed->id,
@@ -298,10 +297,7 @@ static void ask(struct watch_feed *feed, struct shard_id shard, struct node_id n
 
 static void ask_standbys(struct watch_feed *feed, const struct shard_descriptor *shard,
                          uint64_t now_ns) {
-    if (now_ns < feed->standby_ns || feed->watch->phase == WATCH_NOTING ||
-        !env_has_version(feed->watch->table->env, CLUSTER_VERSION_WATCH_STANDBY)) {
-        return;
-    }
+    if (now_ns < feed->standby_ns || feed->watch->phase == WATCH_NOTING) { return; }
     feed->standby_ns = now_ns + COMMAND_WATCH_STANDBY_NS;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         if (node_id_equal(shard->replicas[i].node, feed->node)) { continue; }

@@ -174,14 +174,6 @@ TEST_WITH(test_replica_debt_of_a_stranger_slows_nothing, NULL, NULL) {
     cluster_destroy(cluster);
 }
 
-TEST(test_replica_debt_is_not_told_below_version_10) {
-    static const uint32_t version = CLUSTER_VERSION_9;
-    struct cluster *cluster = *state;
-    cluster->nodes[2].env.cluster_version = &version;
-    set_debt(cluster, 3, 990, 0);
-    assert_int_equal(cluster->nodes[2].sent[PEER_DEBT], 0);
-}
-
 // Returns whether a stalled node serves a snapshot that holds a write which it has not applied.
 static bool reads_past_its_store(struct cluster *cluster, uint32_t node) {
     set_debt(cluster, node, 1000, 0);

@@ -128,20 +128,31 @@ static void count_matching_errors(void *text, enum log_level level, const char *
     matching_errors += level == LOG_LEVEL_ERROR && memmem(line, size, text, strlen(text)) != NULL;
 }
 
+static void (*world_send)(void *ctx, struct node_id peer, enum peer_message_type type,
+                          struct slice body);
+
+// Sends digests as release 0.5 does while the catalog is being migrated.
+static void send_without_spans(void *ctx, struct node_id peer, enum peer_message_type type,
+                               struct slice body) {
+    if (type == PEER_DIGEST) { body.size -= STATE_SPAN_COUNT * sizeof(uint64_t); }
+    world_send(ctx, peer, type, body);
+}
+
 static void test_digest_mismatch_names_the_span(void **state) {
     (void)state;
     static struct {
-        uint32_t version;
+        bool omits_spans;
         uint32_t spoiled;
         char text[16];
         uint32_t errors;  // the leader's, and that of the replica that is rebuilt
-    } cases[] = {{CLUSTER_VERSION_SPAN_DIGESTS, 1, "spans=rows\n", 2},
-                 {CLUSTER_VERSION_SPAN_DIGESTS, 2, "spans=rows\n", 1},
-                 {CLUSTER_VERSION_12, 1, "spans=unknown\n", 2}};
+    } cases[] = {{false, 1, "spans=rows\n", 2},
+                 {false, 2, "spans=rows\n", 1},
+                 {true, 1, "spans=unknown\n", 2}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct world *world = start(3);
-        for (uint32_t node = 1; node <= 3; node++) {
-            world_node(world, node)->env.cluster_version = &cases[i].version;
+        for (uint32_t node = 1; cases[i].omits_spans && node <= 3; node++) {
+            world_send = world_node(world, node)->env.send;
+            world_node(world, node)->env.send = send_without_spans;
         }
         world_puts(world, 10);
         world_run(world, 1000);

@@ -96,14 +96,6 @@ static void test_only_a_complete_state_counts_as_erased(void **state) {
     assert_int_equal(mark_count("replica.snapshot.erases_state"), 1);
 }
 
-static void test_stage_is_not_begun_below_version_3(void **state) {
-    struct world *world = *state;
-    static const uint32_t version = CLUSTER_VERSION_2;
-    world_node(world, 3)->env.cluster_version = &version;
-    assert_true(world_run_until(world, 5000, is_midway));
-    assert_false(world_node(world, 3)->state.staged);
-}
-
 static void test_stage_gives_way_to_a_disk_that_fills(void **state) {
     struct world *world = *state;
     assert_true(world_run_until(world, 5000, is_midway));
@@ -186,7 +178,6 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_stage_is_not_begun_without_room, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_a_complete_state_counts_as_erased, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(test_stage_is_not_begun_below_version_3, setup, teardown),
         cmocka_unit_test_setup_teardown(test_stage_gives_way_to_a_disk_that_fills, setup, teardown),
         cmocka_unit_test_setup_teardown(test_stage_ends_when_entries_change_the_state, setup,
                                         teardown),

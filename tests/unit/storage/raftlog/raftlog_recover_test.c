@@ -493,7 +493,7 @@ static void lose_metadata(struct fixture *f, enum raftlog_key_kind kind) {
     write_ten(f);
     submit_hard_state(f, A, 5);
     f->store->trim(f->store->ctx, A, 2, 5);
-    f->store->checkpoint(f->store->ctx, A, &(struct log_checkpoint){6, {900}, {1}, true});
+    f->store->checkpoint(f->store->ctx, A, &(struct log_checkpoint){6, {900}, {1}});
     raftlog_turn(f->log);
     assert_int_equal(sim_engine_corrupt(f->engine, ENGINE_LOG, shard_key(kind, key)), STATUS_OK);
 }

@@ -66,7 +66,7 @@ static enum status restart(void) {
 }
 
 static void checkpoint(uint64_t index) {
-    f.store->checkpoint(f.store->ctx, A, &(struct log_checkpoint){index, {CEILING}, {1}, true});
+    f.store->checkpoint(f.store->ctx, A, &(struct log_checkpoint){index, {CEILING}, {1}});
     raftlog_turn(f.log);
 }
 

@@ -310,10 +310,17 @@ static int count_changes(struct hlc_ts after) {
     return count;
 }
 
+static struct hlc_ts only_pin(char key) {
+    struct command_space space;
+    apply_space(eager.apply, shard_of(key), &space);
+    assert_int_equal(space.held.pin_count, 1);
+    return space.held.pins[0].at;
+}
+
 static void test_the_union_continues_both_journals_and_pins(void **state) {
     (void)state;
     follow('x', 2);
-    const struct hlc_ts pinned = apply_followed_from(eager.apply, shard_of('x'));
+    const struct hlc_ts pinned = only_pin('x');
     follow('a', 1);
     follow('x', 1);
     const struct hlc_ts after = lazy.clock;

@@ -298,8 +298,6 @@ TEST(test_mutations_go_by_the_commit_timestamp) {
 
 TEST(test_commit_before_bounds_the_commit_timestamp) {
     const struct slice commit = part_of(OPS(ABSENT("b"), BEFORE("a", END)));
-    assert_non_null(command_too_new(COMMAND_COMMIT, commit, CLUSTER_VERSION_10));
-    assert_null(command_too_new(COMMAND_COMMIT, commit, CLUSTER_VERSION_COMMIT_BEFORE));
     assert_int_equal(until_of(commit), END);
     assert_false(holds(BEFORE("a", 0)));
     next_entry_at(END - 1);

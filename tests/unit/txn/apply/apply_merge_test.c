@@ -154,19 +154,6 @@ static void test_apply_increment_values_survive_a_restart(void **state) {
     end();
 }
 
-static void test_apply_increment_needs_its_cluster_version(void **state) {
-    (void)state;
-    const struct command_merge merges[] = {
-        {COMMAND_MERGE_COUNTER, .returns = true},
-        {COMMAND_MERGE_COUNTER, .resets = true},
-        {COMMAND_MERGE_COUNTER, .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = 1}}};
-    for (size_t i = 0; i < sizeof(merges) / sizeof(merges[0]); i++) {
-        const struct slice commit = merge_commit(1, &merges[i]);
-        assert_non_null(command_too_new(COMMAND_COMMIT, commit, CLUSTER_VERSION_10));
-        assert_null(command_too_new(COMMAND_COMMIT, commit, CLUSTER_VERSION_INCREMENT));
-    }
-}
-
 static void test_apply_increment_values_are_in_backup_records(void **state) {
     (void)state;
     uint8_t key[COMMAND_RECORD_KEY_SIZE_MAX];
@@ -450,7 +437,6 @@ int main(void) {
         CASE(test_apply_merge_knows_the_type_of_a_value),
         CASE(test_apply_merge_keeps_its_bounds),
         CASE(test_apply_increment_values_survive_a_restart),
-        CASE(test_apply_increment_needs_its_cluster_version),
         CASE(test_apply_increment_values_are_in_backup_records),
         CASE(test_apply_merge_has_room_for_so_much),
         CASE(test_apply_merges_share_a_key_and_one_entry),

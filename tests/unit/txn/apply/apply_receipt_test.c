@@ -183,7 +183,7 @@ TEST(test_a_space_dropped_during_a_flush_survives_a_crash) {
 }
 
 TEST(test_a_legacy_space_dropped_during_a_flush_survives_a_crash) {
-    fixture_version = CLUSTER_VERSION_RECEIPTS - 1;
+    fixture_version = 0;
     test_a_space_dropped_during_a_flush_survives_a_crash(state);
 }
 
@@ -402,7 +402,7 @@ TEST(test_an_upgrade_keeps_outcomes_and_prepares) {
     assert_int_equal(split('f'), STATUS_OK);
     merge('f');
     prepare(2, 1, "bz");
-    fixture_version = CLUSTER_VERSION_RECEIPTS;
+    fixture_version = CLUSTER_VERSION_13;
     prepare(3, 1, "cz");
     merge('m');
     send_snapshot('a');
@@ -481,7 +481,7 @@ TEST_WITH(test_replicas_agree_in_random_histories, NULL, NULL) {
         assert_int_equal(setup(state), 0);
         for (uint64_t step = 1; step <= STEPS; step++) {
             fixture_version = step > upgrade       ? CLUSTER_VERSION_RECEIPT_KEYS
-                              : step > upgrade / 2 ? CLUSTER_VERSION_RECEIPTS
+                              : step > upgrade / 2 ? CLUSTER_VERSION_13
                                                    : 0;
             random_step(&prng, step);
         }

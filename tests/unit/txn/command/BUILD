@@ -15,6 +15,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
     "command_claim_test",
     "command_commit_test",
     "command_expiry_test",
+    "command_gate_test",
     "command_id_test",
     "command_merge_test",
     "command_origin_test",

@@ -79,25 +79,14 @@ static void test_command_commit_key_sizes_hold_their_limits(void **state) {
     assert_refused(&commit, "mutation 0: key has no keyspace prefix");
 }
 
-static void assert_needs_version_5(const struct command_commit *commit) {
-    struct buf encoded;
-    struct codec_writer writer;
-    assert_accepted(commit);
-    buf_init(&encoded, 1024);
-    codec_writer_init(&writer, &encoded);
-    command_commit_encode(&writer, commit);
-    assert_non_null(command_too_new(COMMAND_COMMIT, buf_slice(&encoded), CLUSTER_VERSION_4));
-    buf_deinit(&encoded);
-}
-
-static void test_command_commit_high_keys_need_version_5(void **state) {
+static void test_command_commit_accepts_high_keys(void **state) {
     (void)state;
     struct command_mutation put = {.kind = COMMAND_PUT, .key = KEY("\xff\xff")};
     const struct command_commit commit = commit_of(&put, 1);
-    assert_needs_version_5(&commit);
+    assert_accepted(&commit);
     put.key = KEY("\xff\xff"
                   "a");
-    assert_needs_version_5(&commit);
+    assert_accepted(&commit);
     put.key = KEY("\xff");
     assert_accepted(&commit);
     put.key = KEY("\xff\xfe\xff\xff");
@@ -107,7 +96,7 @@ static void test_command_commit_high_keys_need_version_5(void **state) {
     struct command_condition condition = {.kind = COMMAND_EXISTS, .key = KEY("\xff\xff")};
     const struct command_commit other = {
         .txn = id_one, .conditions = &condition, .condition_count = 1};
-    assert_needs_version_5(&other);
+    assert_accepted(&other);
 }
 
 static void test_command_commit_value_sizes_hold_their_limits(void **state) {
@@ -220,7 +209,7 @@ static void test_command_commit_ranges_must_run_forward_in_one_keyspace(void **s
     assert_refused(&commit, "mutation 0: end key has 0 bytes");
     range.key = KEY("\xff\xff");
     range.value = SLICE_LITERAL("\0\0\0\2");
-    assert_needs_version_5(&commit);
+    assert_accepted(&commit);
 }
 
 static void test_command_commit_zero_id_is_refused(void **state) {
@@ -545,7 +534,7 @@ static void test_command_commit_mutated_bytes_never_crash(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_command_commit_key_sizes_hold_their_limits),
-        cmocka_unit_test(test_command_commit_high_keys_need_version_5),
+        cmocka_unit_test(test_command_commit_accepts_high_keys),
         cmocka_unit_test(test_command_commit_value_sizes_hold_their_limits),
         cmocka_unit_test(test_command_commit_counts_hold_their_limits),
         cmocka_unit_test(test_command_commit_total_size_holds_its_limit),

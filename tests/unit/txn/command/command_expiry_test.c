@@ -14,19 +14,16 @@
 #define DEFAULT(ms) ((struct command_expiry){COMMAND_EXPIRES_BY_DEFAULT, .ttl_ms = (ms)})
 
 static struct buf bytes;
-static struct buf outer;
 
 static int setup(void **state) {
     (void)state;
     buf_init(&bytes, 1 << 10);
-    buf_init(&outer, 1 << 10);
     return 0;
 }
 
 static int teardown(void **state) {
     (void)state;
     buf_deinit(&bytes);
-    buf_deinit(&outer);
     return 0;
 }
 
@@ -121,25 +118,6 @@ TEST(test_only_a_default_is_left_out_of_what_names_a_request) {
     assert_int_equal(command_commit_sent_hash(encode(DEFAULT(1 << 20), 1)), sent);
     assert_int_equal(command_commit_sent_hash(encode(DEFAULT(COMMAND_TTL_MS_MAX), 1)), sent);
     assert_int_not_equal(command_commit_sent_hash(encode(AFTER(5), 1)), sent);
-}
-
-static const char *gate_of_prepare(struct command_expiry expiry) {
-    struct codec_writer w = writer(&outer);
-    command_prepare_encode(&w, &(struct command_prepare){.txn = {{1}},
-                                                         .attempt = {.number = 1},
-                                                         .participant_count = 1,
-                                                         .participants = &KEY("a"),
-                                                         .part = encode(expiry, 2)});
-    return command_too_new(COMMAND_PREPARE, buf_slice(&outer), CLUSTER_VERSION_9);
-}
-
-TEST(test_an_expiry_needs_version_10) {
-    assert_null(command_too_new(COMMAND_COMMIT, encode(NEVER, 2), CLUSTER_VERSION_9));
-    assert_non_null(command_too_new(COMMAND_COMMIT, encode(DEFAULT(5), 2), CLUSTER_VERSION_9));
-    assert_null(command_too_new(COMMAND_COMMIT, SLICE_LITERAL("no commit"), CLUSTER_VERSION_9));
-    assert_null(command_too_new(COMMAND_COMMIT, encode(DEFAULT(5), 2), CLUSTER_VERSION_10));
-    assert_null(gate_of_prepare(NEVER));
-    assert_non_null(strstr(gate_of_prepare(AT(5)), "cluster upgrade"));
 }
 
 // Encodes a row of version 7 in each form; all must decode alike.

@@ -31,7 +31,6 @@ struct record {
     enum command_txn_state state;
     uint64_t ts;     // p, c
     uint64_t until;  // of p; 0 = none
-    bool forgotten;
 };
 
 struct shard {
@@ -177,14 +176,6 @@ static struct command_txn_answer end(struct race *race, struct shard *shard,
     return say_no(race, shard, COMMAND_REASON_NONE);
 }
 
-static struct command_txn_answer forget(struct shard *shard, const struct letter *letter) {
-    struct record *r = &shard->record;
-    if (r->attempt != letter->attempt) { return say(COMMAND_TXN_NONE, 0); }
-    assert_int_equal(r->state, COMMAND_TXN_COMMITTED);
-    r->forgotten = true;
-    return say(COMMAND_TXN_COMMITTED, r->ts);
-}
-
 static struct command_txn_answer process(struct race *race, const struct letter *letter) {
     struct shard *shard = &race->shards[letter->shard];
     switch (letter->send) {
@@ -195,8 +186,6 @@ static struct command_txn_answer process(struct race *race, const struct letter 
     case COORDINATOR_SEND_ABORT:
     case COORDINATOR_SEND_PROBE:
         return end(race, shard, letter);
-    case COORDINATOR_SEND_FORGET:
-        return forget(shard, letter);
     case COORDINATOR_SEND_NOTHING:
         break;
     }
@@ -379,7 +368,6 @@ static void drop_records(struct race *race) {
     for (uint32_t s = 0; s < race->shard_count; s++) {
         const struct record *r = &race->shards[s].record;
         if (r->attempt > 0 && r->state == COMMAND_TXN_PREPARED) { return; }
-        if (r->attempt > 0 && r->state == COMMAND_TXN_COMMITTED && !r->forgotten) { return; }
     }
     for (uint32_t s = 0; s < race->shard_count; s++) {
         race->shards[s].record = (struct record){0};

@@ -57,7 +57,6 @@ static void wants(const struct fixture *f, enum coordinator_send a, enum coordin
 #define PROBE   COORDINATOR_SEND_PROBE
 #define COMMIT  COORDINATOR_SEND_COMMIT
 #define ABORT   COORDINATOR_SEND_ABORT
-#define FORGET  COORDINATOR_SEND_FORGET
 
 static void test_coordinator_recovers_all_counters_from_a_committed_shard(void **state) {
     (void)state;
@@ -90,12 +89,8 @@ static void test_coordinator_commits_at_the_largest_prepare(void **state) {
     assert_int_equal(f.self.commit.v, 70);
     wants(&f, COMMIT, COMMIT, COMMIT);
     for (uint32_t i = 0; i < COUNT; i++) {
-        answer(&f, i, COMMIT, answer_of(COMMAND_TXN_COMMITTED, 70));
-    }
-    wants(&f, FORGET, FORGET, FORGET);
-    for (uint32_t i = 0; i < COUNT; i++) {
         assert_false(coordinator_is_done(&f.self));
-        answer(&f, i, FORGET, answer_of(COMMAND_TXN_COMMITTED, 70));
+        answer(&f, i, COMMIT, answer_of(COMMAND_TXN_COMMITTED, 70));
     }
     assert_true(coordinator_is_done(&f.self));
     wants(&f, NOTHING, NOTHING, NOTHING);
@@ -227,7 +222,7 @@ static void test_coordinator_takes_the_commit_of_another(void **state) {
     // Whoever lost the record by now has forgotten it.
     answer(&f, 0, COMMIT, answer_of(COMMAND_TXN_NONE, 0));
     answer(&f, 2, COMMIT, refusal(COMMAND_REASON_SUPERSEDED));
-    assert_int_equal(f.self.phase, COORDINATOR_FORGETTING);
+    assert_int_equal(f.self.phase, COORDINATOR_DONE);
     assert_int_equal(f.self.contradictions, 0);
 }
 
@@ -255,9 +250,7 @@ static void test_coordinator_silence_is_no_answer(void **state) {
     answer(&f, 0, COMMIT, answer_of(COMMAND_TXN_COMMITTED, 7));
     answer(&f, 1, COMMIT, answer_of(COMMAND_TXN_COMMITTED, 7));
     answer(&f, 2, COMMIT, answer_of(COMMAND_TXN_COMMITTED, 7));
-    coordinator_sent(&f.self, 2);
-    coordinator_on_silence(&f.self, 2, FORGET);
-    wants(&f, FORGET, FORGET, FORGET);
+    assert_true(coordinator_is_done(&f.self));
 }
 
 static void test_coordinator_busy_is_asked_again(void **state) {
@@ -466,7 +459,7 @@ static void test_coordinator_late_answers(void **state) {
     answer(&f, 2, COMMIT, busy);
     answer(&f, 2, COMMIT, yes);
     coordinator_on_answer(&f.self, 2, COMMIT, &yes);
-    wants(&f, FORGET, FORGET, FORGET);
+    assert_true(coordinator_is_done(&f.self));
 }
 
 // Goal: nobody hears of a rejection before the arbiter has it, even one that was never prepared.

@@ -12,8 +12,6 @@ struct fixture {
 static int setup(void **state) {
     struct fixture *f = mem_alloc(sizeof(*f));
     f->world = world_create(4, 4);
-    static const uint32_t version = CLUSTER_VERSION_RECEIPTS - 1;
-    f->world->env.cluster_version = &version;  // batches then mix FORGETs with the rest
     client_init(&f->client);
     *state = f;
     return 0;
@@ -41,10 +39,9 @@ static void skip_backoffs(struct world *world) {
 struct batch {
     uint32_t probes;
     uint32_t commits;
-    uint32_t forgets;
 };
 
-// Expects exactly that batch, and answers it up to its first probe or commit, whose bit it returns.
+// Expects exactly that batch, and answers only its first resolution, whose bit it returns.
 static uint32_t answer_prefix(struct world *world, struct shard_id shard, struct batch expected) {
     struct router_call *call = world_find(world, COMMAND_RESOLVE, shard);
     assert_non_null(call);
@@ -52,32 +49,26 @@ static uint32_t answer_prefix(struct world *world, struct shard_id shard, struct
     assert_int_equal(command_resolve_open(&reader, call->payload), STATUS_OK);
     struct batch sent = {0};
     uint32_t answered = 0;
-    uint32_t count = 0;
     for (uint32_t i = 0; i < reader.count; i++) {
         struct command_resolution item;
         assert_int_equal(command_resolve_next(&reader, &item), STATUS_OK);
         const uint32_t bit = 1u << (item.txn.v[0] - 1);
-        if (item.decision == COMMAND_DECIDE_FORGET) {
-            sent.forgets += bit;
-        } else if (item.decision == COMMAND_DECIDE_PROBE) {
+        if (item.decision == COMMAND_DECIDE_PROBE) {
             sent.probes += bit;
         } else {
             assert_int_equal(item.decision, COMMAND_DECIDE_COMMIT);
             assert_int_equal(item.commit.v, 30);
             sent.commits += bit;
         }
-        if (answered == 0) {
-            answered = sent.probes | sent.commits;
-            count++;
-        }
+        if (i == 0) { answered = bit; }
     }
     assert_memory_equal(&sent, &expected, sizeof(sent));
     const struct command_txn_answer committed = {.state = COMMAND_TXN_COMMITTED, .timestamp = {30}};
-    world_answer_first(world, call, &committed, count);
+    world_answer_first(world, call, &committed, 1);
     return answered;
 }
 
-// A leader answers only the resolutions that fit one entry. No shard may forget the others yet.
+// A leader answers only the resolutions that fit one entry.
 TEST(test_gateway_resends_unanswered_commits) {
     struct fixture *f = *state;
     for (uint64_t id = 1; id <= BATCHED; id++) {
@@ -92,11 +83,9 @@ TEST(test_gateway_resends_unanswered_commits) {
     skip_backoffs(f->world);
     uint32_t done = 0;
     for (uint32_t rest = ALL_IDS; rest != 0; rest &= ~done) {
-        done = answer_prefix(f->world, WORLD_B, (struct batch){.commits = rest, .forgets = done});
+        done = answer_prefix(f->world, WORLD_B, (struct batch){.commits = rest});
         skip_backoffs(f->world);
-        answer_prefix(f->world, WORLD_A, (struct batch){.forgets = done});
     }
-    answer_prefix(f->world, WORLD_B, (struct batch){.forgets = done});
     assert_int_equal(gateway_stats(f->world->gateway).in_flight, 0);
     assert_int_equal(f->world->call_count, 0);
 }
@@ -115,12 +104,10 @@ TEST(test_gateway_resends_unanswered_probes) {
     world_advance(f->world, 0);
     uint32_t done = 0;
     for (uint32_t rest = ALL_IDS; rest != 0; rest &= ~done) {
-        done = answer_prefix(f->world, WORLD_A, (struct batch){.probes = rest, .forgets = done});
+        done = answer_prefix(f->world, WORLD_A, (struct batch){.probes = rest});
         answer_prefix(f->world, WORLD_B, (struct batch){.commits = done});
         skip_backoffs(f->world);
-        answer_prefix(f->world, WORLD_B, (struct batch){.forgets = done});
     }
-    answer_prefix(f->world, WORLD_A, (struct batch){.forgets = done});
     assert_int_equal(gateway_stats(f->world->gateway).recovered, BATCHED);
     assert_int_equal(f->world->call_count, 0);
 }

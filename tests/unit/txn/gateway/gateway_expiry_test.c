@@ -80,16 +80,3 @@ TEST(test_gateway_recovers_by_the_until_of_its_own_record) {
     world_resolved(f->world, WORLD_B, COMMAND_DECIDE_ABORT, COMMAND_TXN_ABORTED, 0);
     assert_int_equal(gateway_stats(f->world->gateway).recovered, 1);
 }
-
-TEST(test_gateway_below_version_10_sends_no_expiry) {
-    struct fixture *f = *state;
-    static const uint32_t before = CLUSTER_VERSION_9;
-    const struct command_mutation put = {COMMAND_PUT, KEY("a"),
-                                         .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = 1}};
-    f->world->env.cluster_version = &before;
-    client_commit(f->world, &f->client, 1, 100,
-                  &(struct command_commit){.mutation_count = 1, .mutations = &put});
-    assert_int_equal(f->world->started, 0);
-    assert_int_equal(f->client.result.status, STATUS_INVALID_ARGUMENT);
-    assert_non_null(strstr(f->client.detail, "cluster version 10"));
-}

@@ -141,16 +141,6 @@ TEST(test_one_walk_serves_all_shards_of_a_keyspace) {
     assert_int_equal(world->call_count, 0);
 }
 
-TEST(test_a_forget_has_no_timestamp_before_the_upgrade) {
-    static uint32_t version = CLUSTER_VERSION_RIVALS_END - 1;
-    world->env.cluster_version = &version;
-    report(WORLD_B, 1);
-    answer_whole_walk(COMMIT_TS);
-    struct command_resolution item;
-    (void)world_resolve(world, WORLD_B, &item);
-    assert_int_equal(item.commit.v, 0);
-}
-
 TEST(test_a_record_stays_while_a_shard_may_be_prepared) {
     report(WORLD_B, 1);
     answer_whole_walk(COMMIT_TS - 1);

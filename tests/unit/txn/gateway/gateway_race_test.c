@@ -31,7 +31,6 @@ struct record {
     struct txn_attempt attempt;
     enum command_txn_state state;
     uint64_t ts;
-    bool forgotten;
     uint64_t since_ns;
     struct hlc_ts begin;
     struct bytes *prepare;  // of a prepared one
@@ -239,12 +238,8 @@ static void resolve(struct race *race, struct shard *shard, const struct command
                     struct command_txn_answer *out) {
     if (in->decision == COMMAND_DECIDE_COMMIT) {
         commit(race, shard, in, out);
-    } else if (in->decision == COMMAND_DECIDE_FORGET) {
-        struct record *r = &shard->records[id_of(in->txn)];
-        assert_true(r->exists && r->state == COMMAND_TXN_COMMITTED);
-        r->forgotten = true;
-        *out = (struct command_txn_answer){.state = COMMAND_TXN_COMMITTED};
     } else {
+        assert_int_not_equal(in->decision, COMMAND_DECIDE_FORGET);
         end(shard, in, out);
     }
 }

@@ -96,7 +96,7 @@ static void test_gateway_split_by_keys(void **state) {
     // The home is where the first mutation lies, though a condition came before it.
     assert_int_equal(f->split.part_count, 3);
     assert_int_equal(shard_of(f, 0), 17);
-    assert_true(slice_equal(f->split.parts[0].anchor, KEY("g")));
+    assert_true(slice_equal(f->split.parts[0].anchor, KEY("h")));
     assert_int_equal(f->split.parts[0].mutation_count, 2);
     assert_true(slice_equal(f->split.mutations[f->split.parts[0].mutation_at].key, KEY("h")));
     for (uint32_t i = 0; i < 2; i++) {

@@ -83,7 +83,7 @@ static struct driven driven_of(const struct fixture *f) {
     return driven;
 }
 
-// Goal: what is driven is listed from its first prepare until all have forgotten it, phase by
+// Goal: what is driven is listed from its first prepare until all have resolved it, phase by
 // phase; a call for one shard never is.
 static void test_gateway_lists_what_it_drives(void **state) {
     struct fixture *f = *state;
@@ -110,10 +110,22 @@ static void test_gateway_lists_what_it_drives(void **state) {
 
 // --- Commit ---
 
+static void test_gateway_refuses_a_commit_that_is_too_new(void **state) {
+    struct fixture *f = *state;
+    static const uint32_t before = CLUSTER_VERSION_MOD_REVISIONS - 1;
+    const struct command_mutation put = {
+        COMMAND_PUT, SLICE_LITERAL("\x13\0\0\1k"),
+        .meta = {.create_revision = 2, .version = 1, .mod_revision = 2}};
+    f->world->env.cluster_version = &before;
+    client_commit(f->world, &f->client, 1, 100,
+                  &(struct command_commit){.mutation_count = 1, .mutations = &put});
+    assert_int_equal(f->world->started, 0);
+    assert_int_equal(f->client.result.status, STATUS_INVALID_ARGUMENT);
+    assert_non_null(strstr(f->client.detail, "cluster version 14"));
+}
+
 static void test_gateway_commits_two_shards(void **state) {
     struct fixture *f = *state;
-    static const uint32_t version = CLUSTER_VERSION_RECEIPTS - 1;
-    f->world->env.cluster_version = &version;  // which still sends FORGET
     struct command_prepare_view a;
     struct command_prepare_view b;
     client_put_two(f->world, &f->client, 1, 100);
@@ -146,14 +158,9 @@ static void test_gateway_commits_two_shards(void **state) {
     assert_int_equal(resolution.commit.v, 90);
     assert_true(txn_attempt_equal(resolution.attempt, a.attempt));
     world_resolved(f->world, WORLD_A, COMMAND_DECIDE_COMMIT, COMMAND_TXN_COMMITTED, 90);
+    assert_int_equal(in_flight(f), 1);
     world_resolved(f->world, WORLD_B, COMMAND_DECIDE_COMMIT, COMMAND_TXN_COMMITTED, 90);
     assert_int_equal(f->world->call_count, 0);
-    world_advance(f->world, 199);
-    assert_int_equal(f->world->call_count, 0);
-    world_advance(f->world, 1);
-    world_resolved(f->world, WORLD_A, COMMAND_DECIDE_FORGET, COMMAND_TXN_COMMITTED, 90);
-    assert_int_equal(in_flight(f), 1);
-    world_resolved(f->world, WORLD_B, COMMAND_DECIDE_FORGET, COMMAND_TXN_NONE, 0);
     assert_int_equal(in_flight(f), 0);
     assert_int_equal(gateway_deadline_ns(f->world->gateway), UINT64_MAX);
 }
@@ -439,26 +446,6 @@ static void test_gateway_repeat_is_told_the_first_outcome(void **state) {
     assert_int_equal(in_flight(f), 0);
 }
 
-// Goal: what another gateway committed under the request's name is not called another request by
-// one that has not heard of the cluster's version yet.
-static void test_gateway_that_lags_is_told_the_first_outcome(void **state) {
-    static const uint32_t version = CLUSTER_VERSION_1;
-    struct fixture *f = *state;
-    f->world->env.cluster_version = &version;
-    for (uint32_t other = 0; other < 2; other++) {
-        client_put_two(f->world, &f->client, 1, 1000);
-        const uint64_t name = command_commit_name(f->client.call.payload);
-        const struct command_txn_answer kept = {
-            .state = COMMAND_TXN_ABORTED,
-            .reason = COMMAND_REASON_OTHER_REQUEST,
-            .has_outcome = true,
-            .outcome = {.status = STATUS_OK, .timestamp = {44}, .request_hash = name + other}};
-        world_answer(f->world, world_prepare(f->world, WORLD_A, NULL), &kept);
-        assert_int_equal(f->client.result.status, other == 0 ? STATUS_OK : STATUS_INVALID_ARGUMENT);
-        world_resolved(f->world, WORLD_B, COMMAND_DECIDE_ABORT, COMMAND_TXN_ABORTED, 0);
-    }
-}
-
 // --- Silence ---
 
 static void test_gateway_unknown_at_the_deadline(void **state) {
@@ -735,6 +722,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_gateway_one_shard_goes_through_untouched),
         TEST(test_gateway_lists_what_it_drives),
+        TEST(test_gateway_refuses_a_commit_that_is_too_new),
         TEST(test_gateway_commits_two_shards),
         TEST(test_gateway_repeats_the_decision),
         TEST(test_gateway_tries_again_after_a_lock),
@@ -745,7 +733,6 @@ int main(void) {
         TEST(test_gateway_condition_by_its_place_in_the_request),
         TEST(test_gateway_bound_by_its_place_in_the_request),
         TEST(test_gateway_repeat_is_told_the_first_outcome),
-        TEST(test_gateway_that_lags_is_told_the_first_outcome),
         TEST(test_gateway_unknown_at_the_deadline),
         TEST(test_gateway_refusals_of_the_router),
         TEST(test_gateway_cancel),

@@ -4,8 +4,7 @@
 #include "tests/unit/txn/gateway/gateway_world.h"
 #include "txn/command/command_context.h"
 
-// Goal: replicas of a release before version 5 never meet a trace.
-TEST(test_gateway_leaves_the_trace_out_before_version_5) {
+TEST(test_gateway_forwards_the_trace) {
     struct world *world = world_create(4, 4);
     struct client client;
     client_init(&client);
@@ -20,24 +19,20 @@ TEST(test_gateway_leaves_the_trace_out_before_version_5) {
     codec_writer_init(&w, &client.payload);
     command_trace_encode(&w, &trace, &commit);
     command_commit_encode(&w, &commit);
-    for (uint32_t version = CLUSTER_VERSION_4; version <= CLUSTER_VERSION_5; version++) {
-        world->env.cluster_version = &version;
-        client.call.key = emit.key;
-        client.call.key_high = SLICE_EMPTY;
-        client.call.payload = buf_slice(&client.payload);
-        client.ended = 0;
-        gateway_start(world->gateway, &client.call);
-        struct router_call *sent = world_find(world, COMMAND_COMMIT, WORLD_A);
-        assert_int_equal(command_commit_verify(sent->payload), STATUS_OK);
-        assert_int_equal(command_trace_of(sent->payload).present, version == CLUSTER_VERSION_5);
-        world_silence(world, sent, STATUS_UNKNOWN_OUTCOME);
-    }
-    world->env.cluster_version = NULL;
+    client.call.key = emit.key;
+    client.call.key_high = SLICE_EMPTY;
+    client.call.payload = buf_slice(&client.payload);
+    client.ended = 0;
+    gateway_start(world->gateway, &client.call);
+    struct router_call *sent = world_find(world, COMMAND_COMMIT, WORLD_A);
+    assert_int_equal(command_commit_verify(sent->payload), STATUS_OK);
+    assert_true(command_trace_of(sent->payload).present);
+    world_silence(world, sent, STATUS_UNKNOWN_OUTCOME);
     world_destroy(world);
     client_deinit(&client);
 }
 
-TEST(test_gateway_stamps_each_part_from_version_12) {
+TEST(test_gateway_stamps_each_part) {
     struct world *world = world_create(4, 4);
     struct client client;
     struct command_stamp stamp;
@@ -57,12 +52,6 @@ TEST(test_gateway_stamps_each_part_from_version_12) {
     client.call.key = writes[0].key;
     client.call.key_high = writes[1].key;
     client.call.payload = buf_slice(&client.payload);
-    uint32_t version = CLUSTER_VERSION_11;
-    world->env.cluster_version = &version;
-    client.ended = 0;
-    gateway_start(world->gateway, &client.call);
-    assert_int_equal(client.result.status, STATUS_INVALID_ARGUMENT);
-    version = CLUSTER_VERSION_PROVENANCE;
     client.ended = 0;
     gateway_start(world->gateway, &client.call);
     for (int i = 0; i < 2; i++) {

@@ -165,12 +165,3 @@ TEST(test_history_has_an_expired_version_until_the_frontier_passes_it) {
     assert_int_equal(newest_in_history(), 0);
     assert_int_equal(read_row(STRONG).version.v, 0);
 }
-
-TEST(test_a_leader_below_version_10_logs_no_expiry) {
-    static const uint32_t before = CLUSTER_VERSION_9;
-    world_node(world, 1)->env.cluster_version = &before;
-    world_call_deinit(&call);
-    put(2, STATUS_INVALID_ARGUMENT);
-    assert_non_null(strstr(call.detail, "cluster version 10"));
-    assert_int_equal(read_row(STRONG).expires.v, expires.v);
-}

@@ -629,12 +629,26 @@ static void test_locks_a_clock_far_ahead_prepares_nothing(void **state) {
 
 // --- Resolving ---
 
+static void (*real_apply)(void *ctx, struct shard_id shard, const struct log_entry *entry,
+                          struct apply_result *out);
+
+// Applies the entry as if it had been logged without a cluster version.
+static void apply_as_legacy(void *ctx, struct shard_id shard, const struct log_entry *entry,
+                            struct apply_result *out) {
+    struct log_entry legacy = *entry;
+    legacy.cluster_version = 0;
+    real_apply(ctx, shard, &legacy, out);
+}
+
 // Goal: a transaction that committed is told as committed, whichever of its keys is named: also by
 // a shard that is not its home, which keeps no outcome of version 1.
 static void test_locks_a_participant_tells_what_committed(void **state) {
     (void)state;
-    static const uint32_t version = CLUSTER_VERSION_RECEIPTS - 1;
-    node(1)->env.cluster_version = &version;
+    for (uint32_t id = 1; id <= WORLD_NODES; id++) {
+        struct state_machine *machine = (struct state_machine *)apply_machine(node(id)->apply);
+        real_apply = machine->apply;
+        machine->apply = apply_as_legacy;
+    }
     const struct hlc_ts p = prepared(1, 1, KEY("a"));
     resolved(1, 1, KEY("a"), COMMAND_DECIDE_COMMIT, p);
     struct world_call call;

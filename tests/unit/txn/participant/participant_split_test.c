@@ -232,18 +232,41 @@ TEST(test_the_home_is_named_by_the_first_key) {
     assert_true(named);
 }
 
-// A FORGET gathers for a while, and the shard splits meanwhile.
+// Starts the recovery of a transaction over `anchor` and "x", whose first part never arrived.
+static void recover(uint64_t id, struct slice anchor) {
+    const struct slice anchors[] = {anchor, KEY("x")};
+    const struct command_mutation put = {COMMAND_PUT, anchors[1], .value = SLICE_LITERAL("v")};
+    const struct hlc_ts now = hlc_peek(&node(4)->hlc, env_wall_us(&node(4)->env));
+    struct lock_holder holder = {
+        .txn = world_txn_id(id), .attempt = {.number = 1}, .begin = now, .prepared = now};
+    struct buf part;
+    struct buf prepare;
+    buf_init(&part, 1 << 10);
+    buf_init(&prepare, 1 << 10);
+    struct codec_writer w = codec_rewrite(&part);
+    command_commit_encode(
+        &w, &(struct command_commit){holder.txn, .mutation_count = 1, .mutations = &put});
+    w = codec_rewrite(&prepare);
+    command_prepare_encode(&w, &(struct command_prepare){holder.txn, holder.attempt, now, .self = 1,
+                                                         .participant_count = 2,
+                                                         .participants = anchors,
+                                                         .part = buf_slice(&part)});
+    holder.prepare = buf_slice(&prepare);
+    gateway_recover(gateway, shard_map_find(node(4)->map, anchors[1])->id, &holder);
+    buf_deinit(&part);
+    buf_deinit(&prepare);
+}
+
+// Two probes gather in one batch, and the shard splits before the gateway's next turn. A probe at
+// the wrong half would not stop a late prepare.
 TEST(test_each_resolution_follows_its_own_anchor) {
-    static const uint32_t version = CLUSTER_VERSION_RECEIPTS - 1;
-    node(1)->env.cluster_version = node(4)->env.cluster_version = &version;
-    commit_both(1, KEY("a"), KEY("x"), 3000);
-    run(20);
-    commit_both(2, KEY("g"), KEY("y"), 3000);
-    run(20);
-    split_now();
+    recover(1, KEY("a"));
+    recover(2, KEY("g"));
+    world_split(node(1), &split, KEY("f"));
+    world_run(world, 3);
+    ends_with(&split, STATUS_OK);
     run(600);
-    struct apply_txn_view view;
-    apply_txn_look(node(1)->apply, WORLD_HALF, world_txn_id(2), &view);
-    assert_true(view.forgotten);
+    assert_int_equal(apply_txn_state(node(1)->apply, WORLD_HALF, world_txn_id(2)),
+                     COMMAND_TXN_ABORTED);
     assert_true(mark_count("router.epoch_ended") > 0);
 }

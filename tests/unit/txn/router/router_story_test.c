@@ -84,15 +84,6 @@ TEST(test_story_names_a_lock_and_its_holder) {
     }
 }
 
-// Goal: older gateways get the answer that they can decode, which still tells of a lock.
-TEST(test_story_before_version_5_lacks_the_holder) {
-    static const uint32_t version = CLUSTER_VERSION_4;
-    struct scene *self = *state;
-    world_node(self->world, 1)->env.cluster_version = &version;
-    put_behind_a_lock(self, 2);
-    assert_true(txn_id_is_zero(self->story.waits.holder));
-}
-
 // Goal: the answer comes after its attempt was given up, and still says which disk it was.
 TEST(test_story_tells_the_leaders_disk_from_those_of_its_followers) {
     struct scene *self = *state;

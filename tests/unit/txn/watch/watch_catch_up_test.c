@@ -8,8 +8,6 @@
 
 enum { UPKEEP_MS = 100, HORIZON_MS = 4000 };
 
-static const uint32_t BEFORE_UPGRADE = CLUSTER_VERSION_CHANGE_INDEX - 1;
-
 // Loses all that the replicas hold in memory for watches.
 static void restart_with(struct changes_limits limits) {
     for (uint32_t i = 0; i < WORLD_REPLICAS; i++) {
@@ -323,13 +321,6 @@ static void expect_a_catch_up_without_an_index(void) {
         assert_int_equal(entry_count(node), 0);
         assert_false(is_indexed(node, WORLD_LEFT));
     }
-}
-
-TEST(test_nothing_is_stored_before_the_upgrade) {
-    for (uint32_t i = 0; i < WORLD_NODES; i++) {
-        world->nodes[i].env.cluster_version = &BEFORE_UPGRADE;
-    }
-    expect_a_catch_up_without_an_index();
 }
 
 TEST(test_a_full_disk_starts_no_index) {

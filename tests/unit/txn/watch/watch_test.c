@@ -291,16 +291,6 @@ static void test_the_oldest_start_never_moves(void **state) {
     assert_true(watch_is_too_old(watch));
 }
 
-static void test_the_oldest_start_needs_version_12(void **state) {
-    (void)state;
-    static const uint32_t before = CLUSTER_VERSION_11;
-    world_frontier(world, WORLD_LEFT, (struct hlc_ts){put(KEY("c"), "1")});
-    world_node(world, 2)->env.cluster_version = &before;
-    open_oldest();
-    assert_string_equal(within(500), "");
-    assert_true(watch_is_too_old(watch));
-}
-
 // --- Expirations ---
 
 static void test_expirations_arrive_in_order_on_idle_shards(void **state) {
@@ -525,7 +515,6 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_the_oldest_start_suits_all_shards, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_oldest_start_never_moves, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_the_oldest_start_needs_version_12, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_watch_from_below_the_frontier_cannot_go_on, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_expirations_arrive_in_order_on_idle_shards, setup,
