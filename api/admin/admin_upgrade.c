@@ -36,7 +36,7 @@ static void reply(struct admin_call *call) {
 static bool is_raised(struct admin_call *call) {
     const struct node_core *core = admin__core(call);
     const struct catalog *catalog = node_core_catalog(admin__core(call));
-    return catalog_cluster_version(catalog) >= node_spoken_version(call->admin->node) &&
+    return catalog_cluster_version(catalog) >= call->version && !node_core_is_migrating(core) &&
            node_core_all_hold(core, catalog_version(catalog));
 }
 
@@ -84,7 +84,9 @@ static void upgraded(struct node_upgrade_call *upgrade, enum status status, stru
 void admin__cluster_upgrade(struct admin_call *call) {
     const Lightcone__V1__ClusterUpgradeRequest *request = (const void *)call->request;
     struct catalog *catalog = node_core_catalog(admin__core(call));
-    if (catalog_cluster_version(catalog) >= node_spoken_version(call->admin->node)) {
+    call->version = node_is_migrating(call->admin->node) ? CLUSTER_VERSION_MIN
+                                                         : node_spoken_version(call->admin->node);
+    if (catalog_cluster_version(catalog) >= call->version) {
         admin__wait(call, is_raised, reply);
         return;
     }

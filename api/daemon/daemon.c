@@ -55,6 +55,7 @@ struct daemon {
     struct directory *published;  // owned by `data`, until the next one replaces it
     uint64_t renew_due_ns;
     bool has_homes;
+    bool is_migrating;  // as published
     bool has_tls;
     bool shares_fairly;
     bool has_grants;     // loop: some have been published
@@ -120,15 +121,19 @@ static bool refuses_users(const struct daemon *self) {
     return self->has_tls && !self->has_grants;
 }
 
-static void publish_directory(struct daemon *self) {
+static void publish_grants(struct daemon *self) {
     struct node_core *core = node_core_get(self->node);
-    const struct catalog *catalog = node_core_catalog(core);
-    // The grants go first: a request is never judged by grants older than its keyspace.
     if (node_grants_are_trusted(core)) {
-        access_set_catalog(self->access, catalog);
+        access_set_catalog(self->access, node_core_catalog(core));
         self->has_grants = true;
     }
     monitor_set_refuses_users(self->monitor, refuses_users(self));
+}
+
+static void publish_directory(struct daemon *self) {
+    const struct catalog *catalog = node_core_catalog(node_core_get(self->node));
+    // The grants go first: a request is never judged by grants older than its keyspace.
+    publish_grants(self);
     const uint32_t all = catalog_keyspace_count(catalog);
     struct directory_entry *entries = mem_alloc_array(all + 1, sizeof(*entries));
     uint32_t count = 0;
@@ -158,7 +163,9 @@ static void publish_directory(struct daemon *self) {
 
 static void tell_usable(struct daemon *self) {
     const struct catalog *catalog = node_core_catalog(node_core_get(self->node));
-    if (catalog_node(catalog, node_self(self->node)->id) == NULL) { return; }
+    if (catalog_node(catalog, node_self(self->node)->id) == NULL || node_is_migrating(self->node)) {
+        return;
+    }
     (void)pthread_mutex_lock(&self->mu);
     self->usable = true;
     (void)pthread_cond_broadcast(&self->changed);
@@ -170,6 +177,8 @@ static void publish_cluster(struct daemon *self) {
     struct join_cluster stored;
     if (!node_stored_cluster(self->node, &stored)) { return; }
     rpc_cluster_set(self->server, stored.cluster.v, stored.self.v);
+    self->is_migrating = stored.version < CLUSTER_VERSION_MIN;
+    rpc_set_migrating(self->server, self->is_migrating);
 }
 
 static void on_ready(void *ctx) {
@@ -187,6 +196,7 @@ static void on_ready(void *ctx) {
 static void on_catalog_changed(void *ctx) {
     struct daemon *self = ctx;
     if (self->directory != DIRECTORY_NONE) { publish_directory(self); }
+    if (self->is_migrating && self->has_grants) { publish_grants(self); }
     tell_usable(self);
 }
 
@@ -195,7 +205,7 @@ static void on_catalog_changed(void *ctx) {
 // stored grants if they are trusted.
 static void open_when_current(struct daemon *self) {
     struct node_core *core = node_core_get(self->node);
-    if (core == NULL || !node_core_is_current(core)) { return; }
+    if (core == NULL || self->is_migrating || !node_core_is_current(core)) { return; }
     const enum daemon_directory wanted =
         node_core_was_confirmed(core) ? DIRECTORY_CONFIRMED : DIRECTORY_STALE;
     if (self->directory == wanted) { return; }
@@ -230,22 +240,30 @@ static void reorder_homes(struct daemon *self) {
     if (home_lookup_distances(self->node) != self->distances) { publish_directory(self); }
 }
 
-// Every node of the catalog prepares for a version before the cluster reaches it. So one that has
-// not is not merely behind a client that has an epoch.
 static void publish_epochs(struct daemon *self) {
     struct node_core *core = node_core_get(self->node);
     const struct catalog_epochs *epochs = catalog_epochs(node_core_catalog(core));
-    struct node_versions versions;
-    (void)node_core_versions_wanted(core, &versions);
-    const bool had_none = versions.needed < CLUSTER_VERSION_EPOCHS && node_core_is_registered(core);
-    const uint64_t stamp = had_none ? UINT64_MAX : epochs->version + 1;
+    const uint64_t stamp = epochs->version + 1;
     if (stamp == self->epochs_stamp) { return; }
     self->epochs_stamp = stamp;
-    rpc_epochs_set(self->server, had_none ? NULL : &epochs->list);
+    rpc_epochs_set(self->server, &epochs->list);
+}
+
+// No keyspaces are published meanwhile, but operators need their grants.
+static void follow_migration(struct daemon *self) {
+    struct node_core *core = node_core_get(self->node);
+    if (core == NULL) { return; }
+    self->is_migrating = node_is_migrating(self->node);
+    if (!self->is_migrating) {
+        rpc_set_migrating(self->server, false);
+    } else if (!self->has_grants && node_core_is_current(core)) {
+        publish_grants(self);
+    }
 }
 
 static void on_turn(void *ctx) {
     struct daemon *self = ctx;
+    if (self->is_migrating) { follow_migration(self); }
     if (self->data != NULL) { open_when_current(self); }
     if (self->directory != DIRECTORY_NONE) {
         publish_epochs(self);

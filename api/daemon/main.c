@@ -5,6 +5,7 @@
 // that what they do is ordinary code.
 
 #include "api/daemon/daemon.h"
+#include "api/daemon/migration.h"
 #include "api/daemon/os.h"
 #include "api/daemon/process.h"
 #include "api/daemon/settings.h"
@@ -36,6 +37,7 @@ struct arguments {
     char *rpc;
     char *peer;
     char *http;
+    char *migrate;  // the directory
     int version;
     int pollers;
     int rebuilds_log;
@@ -46,6 +48,7 @@ static const char USAGE[] =
     "usage: lightconed --config node.yaml [--set KEY=VALUE]... [--pollers N]\n"
     "       lightconed dev [--data DIR] [--rpc HOST:PORT] [--peer HOST:PORT] [--http HOST:PORT]\n"
     "                      [--set KEY=VALUE]...\n"
+    "       lightconed migrate DATA_DIR\n"
     "       lightconed --version\n\n"
     "Runs one node of a Lightcone cluster.\n\n"
     "  --config FILE     configuration file; optional if --set is used\n"
@@ -59,6 +62,8 @@ static const char USAGE[] =
     "  --rpc HOST:PORT   listen address for clients\n"
     "  --peer HOST:PORT  listen address for other nodes\n"
     "  --http HOST:PORT  listen address for metrics and health probes\n\n"
+    "`lightconed migrate` converts the data directory of a stopped node whose cluster version is\n"
+    "below 13. Run it for every node, and then start them. It is safe to repeat.\n\n"
     "Examples:\n"
     "  lightconed --config /etc/lightcone/node.yaml\n"
     "  lightconed dev --data ./data        # keeps the data\n";
@@ -67,6 +72,14 @@ static int usage(const char *what, const char *argument) {
     (void)fprintf(stderr, "lightconed: %s%s%s\n%s", what, argument != NULL ? ": " : "",
                   argument != NULL ? argument : "", USAGE);
     return EXIT_USAGE;
+}
+
+static int parse_migrate(poptContext context, int argc, struct arguments *out) {
+    const char *data_dir = poptGetArg(context);
+    if (data_dir == NULL || data_dir[0] == '\0') { return usage("migrate needs DATA_DIR", NULL); }
+    if (argc > 3) { return usage("migrate takes only DATA_DIR", NULL); }
+    out->migrate = mem_strdup(data_dir);
+    return 0;
 }
 
 // 0 when parsed; otherwise an exit code, negative for "done, all well".
@@ -95,6 +108,11 @@ static int parse(int argc, const char **argv, struct arguments *out) {
         result = -1;
     }
     const char *verb = poptGetArg(context);
+    if (result == 0 && verb != NULL && strcmp(verb, "migrate") == 0) {
+        result = parse_migrate(context, argc, out);
+        (void)poptFreeContext(context);
+        return result;
+    }
     out->dev = verb != NULL && strcmp(verb, "dev") == 0;
     if (result == 0 && verb != NULL && !out->dev) { result = usage("unknown argument", verb); }
     if (result == 0 && out->version == 0 && !out->dev && out->config == NULL && out->sets == NULL) {
@@ -354,7 +372,8 @@ static int serve(const struct arguments *arguments) {
     enum status st = arguments->dev ? dev_config(arguments, config, &temporary, &err)
                                     : node_config_gather(&source, config, &err);
     if (st == STATUS_OK && is_new_node(config)) { st = check_new_node(arguments, config, &err); }
-    const int code = st == STATUS_OK ? run(arguments, config, temporary) : fail(&err);
+    int code = st == STATUS_OK ? migration_check(config->data_dir) : fail(&err);
+    if (code == 0) { code = run(arguments, config, temporary); }
     if (temporary) { (void)nftw(config->data_dir, remove_entry, 16, FTW_DEPTH | FTW_PHYS); }
     mem_free(config);
     return code;
@@ -372,12 +391,16 @@ int main(int argc, const char **argv) {
         code = EXIT_SUCCESS;
     } else if (code == 0 && arguments.version != 0) {
         (void)puts("lightconed " RELEASE_VERSION);
+    } else if (code == 0 && arguments.migrate != NULL) {
+        (void)process_raise_files();
+        code = migration_run(arguments.migrate);
     } else if (code == 0) {
         code = serve(&arguments);
     }
     for (char **set = arguments.sets; set != NULL && *set != NULL; set++) {
         free(*set);  // lint: allow allocation: made by popt
     }
+    mem_free(arguments.migrate);
     free(arguments.sets);    // lint: allow allocation: made by popt
     free(arguments.config);  // lint: allow allocation: made by popt
     free(arguments.data);    // lint: allow allocation: made by popt

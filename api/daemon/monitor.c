@@ -30,6 +30,7 @@ struct monitor {
     struct node *_Atomic node;  // set last: a thread that sees it sees server and data
     atomic_bool stopping;
     atomic_bool refuses_users;
+    atomic_bool is_migrating;
     // The loop's, and its copies for the pages.
     struct node_metrics metrics;
     struct node_ready ready;
@@ -58,6 +59,9 @@ static bool write_readiness(void *ctx, struct buf *body) {
     if (self->turned_ns == 0) { return answer(body, false, "the node is opening its stores\n"); }
     if (node_verdict_certificate_s(self->node) < 0) {
         return answer(body, false, "the node's certificate or its CA has expired\n");
+    }
+    if (self->is_migrating) {
+        return answer(body, false, "the cluster is being migrated: see `cluster status`\n");
     }
     if (self->refuses_users) {
         return answer(body, false,
@@ -242,6 +246,8 @@ void monitor_turn(struct monitor *self) {
     atomic_store_explicit(&self->turned_ns, now_ns, memory_order_relaxed);
     node_metrics_turn(&self->metrics, node, now_ns);
     if (self->ready.step == NODE_READY) { return; }
+    self->is_migrating = node_is_migrating(node);
+    if (self->is_migrating) { return; }
     node_ready_advance(&self->ready, node_core_get(node));
     self->awaited_shard = self->ready.shard.v;
     self->step = self->ready.step;

@@ -97,8 +97,8 @@ const struct config__setting CONFIG__SETTINGS[] = {
     {SETTING(CONFIG__FLAG, "dev", dev, 0, 1),
      .help = "Enables fault injection for development: partitions and clock shifts."},
     {NUMBER("dev_max_cluster_version", dev_max_cluster_version, 0, CLUSTER_VERSION_MAX),
-     .help = "For upgrade tests: the highest cluster version that the node claims to support; 0 "
-             "means no cap. Requires `dev`."},
+     .help = "For upgrade tests: the highest cluster version that the node claims to support, "
+             "from 13; 0 means no cap. Requires `dev`."},
     {NUMBER("limits.max_commit_bytes", max_commit_bytes, KIB, 16 * MIB),
      .help = "Maximum size of one commit."},
     {NUMBER("limits.max_inflight_calls", max_inflight_calls, 1, 1000000),
@@ -617,6 +617,12 @@ enum status node_config_check(const struct node_config *self, struct err *err) {
     }
     if (self->tls_plain_peers && self->tls_dir[0] == '\0') {
         return err_set(err, STATUS_INVALID_ARGUMENT, "tls.plain_peers: needs tls.dir");
+    }
+    if (self->dev_max_cluster_version != 0 && self->dev_max_cluster_version < CLUSTER_VERSION_MIN) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "dev_max_cluster_version: expected 0, or %d to %d, but got %u",
+                       CLUSTER_VERSION_MIN, CLUSTER_VERSION_MAX,
+                       (unsigned)self->dev_max_cluster_version);
     }
     if (self->dev_max_cluster_version != 0 && !self->dev) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "dev_max_cluster_version: requires dev: true");

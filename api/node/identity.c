@@ -26,12 +26,6 @@
 #include <unistd.h>
 
 enum {
-    FORMAT_VERSION = 1,
-    // Begins with the versions, the one that programs need first; written once that is above 1, so
-    // that a program that knows only 1 refuses the directory before it opens a store.
-    FORMAT_VERSION_VERSIONED = 2,
-    FORMAT_KIND = 'I',
-    FILE_SIZE_MAX = 16 << 10,
     DIR_SHOWN_SIZE_MAX = 120,
     DIR_MODE = 0700,
     FILE_MODE = 0600,
@@ -47,8 +41,8 @@ struct identity {
     uint32_t boot;
     bool founded;
     struct join_cluster cluster;  // when founded
-    uint32_t needed_version;      // likewise; not below the cluster's
-    uint64_t support_ns;          // stored where programs need version 3
+    uint32_t needed_version;      // not below the cluster's, nor CLUSTER_VERSION_MIN
+    uint64_t support_ns;
 };
 
 // --- Errors -------------------------------------------------------------------------------------
@@ -99,24 +93,18 @@ static void get_cluster(struct codec_reader *r, struct join_cluster *out) {
 static void identity_encode(const struct identity *self, struct buf *out) {
     struct buf payload;
     struct codec_writer w;
-    buf_init(&payload, FILE_SIZE_MAX - CODEC_ENVELOPE_SIZE);
+    buf_init(&payload, IDENTITY_SIZE_MAX - CODEC_ENVELOPE_SIZE);
     codec_writer_init(&w, &payload);
-    const bool versioned = self->founded && self->needed_version > CLUSTER_VERSION_1;
-    if (versioned) {
-        codec_put_varint(&w, self->needed_version);
-        join_put_versions(&w, &self->cluster);
-    }
+    codec_put_varint(&w, self->needed_version);
+    join_put_versions(&w, &self->cluster);
     codec_put_u64(&w, self->incarnation);
     codec_put_u32(&w, self->boot);
     codec_put_u8(&w, self->founded ? 1 : 0);
     if (self->founded) { put_cluster(&w, &self->cluster); }
-    if (versioned && self->needed_version >= CLUSTER_VERSION_3) {
-        codec_put_varint(&w, self->support_ns);
-    }
-    if (versioned) { catalog_rebuild_put(&w, &self->cluster.rebuild); }
+    codec_put_varint(&w, self->support_ns);
+    catalog_rebuild_put(&w, &self->cluster.rebuild);
     ASSERT(w.status == STATUS_OK);
-    const uint8_t format = versioned ? FORMAT_VERSION_VERSIONED : FORMAT_VERSION;
-    enum status st = codec_seal(out, format, FORMAT_KIND, buf_slice(&payload));
+    enum status st = codec_seal(out, IDENTITY_FORMAT, IDENTITY_FORMAT_KIND, buf_slice(&payload));
     ASSERT(st == STATUS_OK);
     buf_deinit(&payload);
 }
@@ -125,28 +113,28 @@ static enum status identity_decode(struct identity *self, struct slice file) {
     uint8_t version = 0;
     uint8_t kind = 0;
     struct slice payload;
-    enum status st = codec_open(file, FORMAT_VERSION_VERSIONED, &version, &kind, &payload);
+    enum status st = codec_open(file, IDENTITY_FORMAT, &version, &kind, &payload);
     if (st != STATUS_OK) { return st; }
     struct codec_reader r;
     codec_reader_init(&r, payload);
-    struct join_cluster cluster = {.founded_version = CLUSTER_VERSION_1,
-                                   .version = CLUSTER_VERSION_1};
-    uint64_t needed = CLUSTER_VERSION_1;
-    if (version == FORMAT_VERSION_VERSIONED) {
-        needed = codec_get_varint(&r);
-        if (r.status == STATUS_OK && needed > CLUSTER_VERSION_MAX) {
-            self->needed_version = needed < UINT32_MAX ? (uint32_t)needed : UINT32_MAX;
-            return STATUS_NOT_SUPPORTED;
-        }
-        if (!join_get_versions(&r, &cluster) || cluster.version > needed) { codec_fail(&r); }
+    struct join_cluster cluster = {0};
+    if (version != IDENTITY_FORMAT) { codec_fail(&r); }
+    const uint64_t needed = codec_get_varint(&r);
+    if (r.status == STATUS_OK && needed > CLUSTER_VERSION_MAX) {
+        self->needed_version = needed < UINT32_MAX ? (uint32_t)needed : UINT32_MAX;
+        return STATUS_NOT_SUPPORTED;
     }
+    if (!join_get_versions(&r, &cluster) || cluster.version > needed) { codec_fail(&r); }
+    if (needed < CLUSTER_VERSION_MIN) { codec_fail(&r); }
     uint64_t incarnation = codec_get_u64(&r);
     uint32_t boot = codec_get_u32(&r);
     uint8_t founded = codec_get_u8(&r);
     if (founded == 1) { get_cluster(&r, &cluster); }
-    const uint64_t support_ns = needed >= CLUSTER_VERSION_3 ? codec_get_varint(&r) : 0;
-    if (needed >= CLUSTER_VERSION_REBUILD) { catalog_rebuild_get(&r, &cluster.rebuild); }
-    if (kind != FORMAT_KIND || founded > 1 || incarnation == 0 || boot == 0) { codec_fail(&r); }
+    const uint64_t support_ns = codec_get_varint(&r);
+    catalog_rebuild_get(&r, &cluster.rebuild);
+    if (kind != IDENTITY_FORMAT_KIND || founded > 1 || incarnation == 0 || boot == 0) {
+        codec_fail(&r);
+    }
     st = codec_finish(&r);
     if (st != STATUS_OK) { return st; }
     self->incarnation = incarnation;
@@ -178,6 +166,14 @@ static enum status temp_error(const struct identity *self, const char *verb, con
     return system_error(self, what, err);
 }
 
+void identity_sync(const struct identity *self) {
+    if (fsync(self->dir_fd) != 0) {
+        // Whether a rename lasts is unknown, so what this process believes may not be what the
+        // next one finds.
+        FATAL("%s: cannot sync the directory: %s", self->path, strerrordesc_np(errno));
+    }
+}
+
 enum status identity_replace_file(const struct identity *self, const char *name, struct slice bytes,
                                   struct err *err) {
     char temp[TEMP_NAME_SIZE];
@@ -194,17 +190,15 @@ enum status identity_replace_file(const struct identity *self, const char *name,
     }
     if (st != STATUS_OK) {
         (void)unlinkat(self->dir_fd, temp, 0);
-    } else if (fsync(self->dir_fd) != 0) {
-        // Whether the rename lasts is unknown, so what this process believes may not be what the
-        // next one finds.
-        FATAL("%s: cannot sync the directory: %s", self->path, strerrordesc_np(errno));
+    } else {
+        identity_sync(self);
     }
     return st;
 }
 
 static enum status identity_store(const struct identity *self, struct err *err) {
     struct buf bytes;
-    buf_init(&bytes, FILE_SIZE_MAX);
+    buf_init(&bytes, IDENTITY_SIZE_MAX);
     identity_encode(self, &bytes);
     const enum status st = identity_replace_file(self, IDENTITY_FILE, buf_slice(&bytes), err);
     buf_deinit(&bytes);
@@ -221,7 +215,7 @@ static enum status read_file(const struct identity *self, int fd, struct buf *ou
         if (size < 0) { return system_error(self, IDENTITY_FILE " cannot be read", err); }
         if (buf_append(out, slice_make(block, (size_t)size)) != STATUS_OK) {
             return err_set(err, STATUS_CORRUPT, "%.*s: " IDENTITY_FILE " is larger than %d bytes",
-                           DIR_SHOWN_SIZE_MAX, self->path, FILE_SIZE_MAX);
+                           DIR_SHOWN_SIZE_MAX, self->path, IDENTITY_SIZE_MAX);
         }
     }
 }
@@ -238,15 +232,12 @@ static enum status too_old(const struct identity *self, uint32_t spoken, struct 
                    DIR_SHOWN_SIZE_MAX, self->path, self->needed_version, spoken);
 }
 
-// NOT_FOUND when there is none.
-static enum status identity_load(struct identity *self, struct err *err) {
+enum status identity_read_bytes(const struct identity *self, struct buf *out, struct err *err) {
     // Not blocking, lest a FIFO of that name stop the start for ever.
     int fd = openat(self->dir_fd, IDENTITY_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     if (fd < 0 && errno == ENOENT) { return STATUS_NOT_FOUND; }
     if (fd < 0) { return system_error(self, IDENTITY_FILE " cannot be opened", err); }
     struct stat info;
-    struct buf bytes;
-    buf_init(&bytes, FILE_SIZE_MAX);
     enum status st = STATUS_OK;
     if (fstat(fd, &info) != 0) {
         st = system_error(self, IDENTITY_FILE " cannot be examined", err);
@@ -254,22 +245,29 @@ static enum status identity_load(struct identity *self, struct err *err) {
         st = err_set(err, STATUS_CORRUPT, "%.*s: " IDENTITY_FILE " is not a regular file",
                      DIR_SHOWN_SIZE_MAX, self->path);
     } else {
-        st = read_file(self, fd, &bytes, err);
+        st = read_file(self, fd, out, err);
     }
-    if (st == STATUS_OK) {
-        st = identity_decode(self, buf_slice(&bytes));
-        if (st == STATUS_NOT_SUPPORTED) {
-            st = too_old(self, CLUSTER_VERSION_MAX, err);
-        } else if (st != STATUS_OK) {
-            (void)err_set(
-                err, st,
-                "%.*s: " IDENTITY_FILE
-                " is corrupt; restore it, or remove the whole directory and join as a new node",
-                DIR_SHOWN_SIZE_MAX, self->path);
-        }
-    }
-    buf_deinit(&bytes);
     (void)close(fd);
+    return st;
+}
+
+enum status identity_load_bytes(struct identity *self, struct slice bytes, struct err *err) {
+    const enum status st = identity_decode(self, bytes);
+    if (st == STATUS_OK) { return st; }
+    if (st == STATUS_NOT_SUPPORTED) { return too_old(self, CLUSTER_VERSION_MAX, err); }
+    return err_set(err, st,
+                   "%.*s: " IDENTITY_FILE
+                   " is corrupt; restore it, or remove the whole directory and join as a new node",
+                   DIR_SHOWN_SIZE_MAX, self->path);
+}
+
+// NOT_FOUND when there is none.
+static enum status identity_load(struct identity *self, struct err *err) {
+    struct buf bytes;
+    buf_init(&bytes, IDENTITY_SIZE_MAX);
+    enum status st = identity_read_bytes(self, &bytes, err);
+    if (st == STATUS_OK) { st = identity_load_bytes(self, buf_slice(&bytes), err); }
+    buf_deinit(&bytes);
     return st;
 }
 
@@ -322,9 +320,11 @@ static void sync_parent(int dir_fd) {
     (void)close(parent);
 }
 
-static enum status open_directory(struct identity *self, struct err *err) {
-    bool created = mkdir(self->path, DIR_MODE) == 0;
-    if (!created && errno != EEXIST) { return system_error(self, "cannot be created", err); }
+static enum status open_directory(struct identity *self, bool creates, struct err *err) {
+    bool created = creates && mkdir(self->path, DIR_MODE) == 0;
+    if (creates && !created && errno != EEXIST) {
+        return system_error(self, "cannot be created", err);
+    }
     self->dir_fd = open(self->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (self->dir_fd < 0 && errno == ENOTDIR) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "%.*s: is not a directory",
@@ -347,7 +347,7 @@ static enum status locked_by(const struct identity *self, struct err *err) {
                    digits > 0 ? ")" : "");
 }
 
-static enum status take_lock(struct identity *self, struct err *err) {
+enum status identity_lock(struct identity *self, struct err *err) {
     self->lock_fd =
         openat(self->dir_fd, IDENTITY_LOCK, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, FILE_MODE);
     if (self->lock_fd < 0) {
@@ -357,6 +357,10 @@ static enum status take_lock(struct identity *self, struct err *err) {
         if (errno == EWOULDBLOCK) { return locked_by(self, err); }
         return system_error(self, IDENTITY_LOCK " cannot be locked", err);
     }
+    return STATUS_OK;
+}
+
+enum status identity_write_pid(struct identity *self, struct err *err) {
     // For whoever finds it locked; the lock itself is the kernel's and ends with the process.
     char text[PID_TEXT_SIZE_MAX];
     int size = snprintf(text, sizeof(text), "%ld\n", (long)getpid());
@@ -381,17 +385,22 @@ static enum status draw_incarnation(struct identity *self, struct err *err) {
 }
 
 static enum status start(struct identity *self, struct err *err) {
-    enum status st = open_directory(self, err);
+    enum status st = open_directory(self, true, err);
     if (st != STATUS_OK) { return st; }
     st = check_foreign(self, err);
     if (st != STATUS_OK) { return st; }
-    st = take_lock(self, err);
+    st = identity_lock(self, err);
+    if (st == STATUS_OK) { st = identity_write_pid(self, err); }
     if (st != STATUS_OK) { return st; }
     // Again under the lock: another process may have filled the directory in between.
     st = check_foreign(self, err);
     if (st != STATUS_OK) { return st; }
     st = identity_load(self, err);
-    if (st == STATUS_NOT_FOUND) { st = draw_incarnation(self, err); }
+    if (st == STATUS_NOT_FOUND) {
+        self->needed_version = CLUSTER_VERSION_MIN;
+        self->cluster.version = self->cluster.founded_version = CLUSTER_VERSION_MIN;
+        st = draw_incarnation(self, err);
+    }
     if (st != STATUS_OK) { return st; }
     if (faccessat(self->dir_fd, IDENTITY_OLD_COPY, F_OK, AT_SYMLINK_NOFOLLOW) == 0) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
@@ -407,12 +416,29 @@ static enum status start(struct identity *self, struct err *err) {
     return identity_store(self, err);
 }
 
-enum status identity_open(const char *data_dir, struct identity **out_identity, struct err *err) {
+static struct identity *identity_new(const char *data_dir) {
     ASSERT(data_dir != NULL);
     struct identity *self = mem_alloc(sizeof(*self));
     self->path = mem_strdup(data_dir);
     self->dir_fd = -1;
     self->lock_fd = -1;
+    return self;
+}
+
+enum status identity_inspect(const char *data_dir, struct identity **out_identity,
+                             struct err *err) {
+    struct identity *self = identity_new(data_dir);
+    const enum status st = open_directory(self, false, err);
+    if (st != STATUS_OK) {
+        identity_close(self);
+        return st;
+    }
+    *out_identity = self;
+    return STATUS_OK;
+}
+
+enum status identity_open(const char *data_dir, struct identity **out_identity, struct err *err) {
+    struct identity *self = identity_new(data_dir);
     enum status st = start(self, err);
     if (st != STATUS_OK) {
         identity_close(self);
@@ -457,31 +483,24 @@ bool identity_cluster(const struct identity *self, struct join_cluster *out_clus
     return self->founded;
 }
 
-// Older binaries would not understand the order.
-static void require_version_for_rebuild(struct identity *self) {
-    const struct catalog_rebuild *order = &self->cluster.rebuild;
-    const uint32_t needed =
-        order->kept.count > 0 ? CLUSTER_VERSION_RANGE_RECOVERY : CLUSTER_VERSION_REBUILD;
-    if (order->token != 0 && self->needed_version < needed) { self->needed_version = needed; }
-}
-
 enum status identity_found(struct identity *self, const struct join_cluster *cluster,
                            struct err *err) {
     ASSERT(cluster->self.v != 0);
     ASSERT(cluster->member_count >= 1);
     ASSERT(cluster->member_count <= SHARD_REPLICAS_MAX);
-    ASSERT(cluster->founded_version >= CLUSTER_VERSION_1);
+    ASSERT(cluster->founded_version > 0);
+    ASSERT(cluster->version >= CLUSTER_VERSION_MIN);
     ASSERT(cluster->version >= cluster->founded_version);
     if (self->founded) {
         return err_set(err, STATUS_ALREADY_EXISTS, "%.*s: already belongs to node %u of a cluster",
                        DIR_SHOWN_SIZE_MAX, self->path, self->cluster.self.v);
     }
+    const struct identity before = *self;
     self->cluster = *cluster;
     self->needed_version = cluster->version;
-    require_version_for_rebuild(self);
     self->founded = true;
     enum status st = identity_store(self, err);
-    if (st != STATUS_OK) { self->founded = false; }
+    if (st != STATUS_OK) { *self = before; }
     return st;
 }
 
@@ -490,7 +509,7 @@ enum status identity_check_version(const struct identity *self, uint32_t spoken,
 }
 
 uint32_t identity_needed_version(const struct identity *self) {
-    return self->founded ? self->needed_version : (uint32_t)CLUSTER_VERSION_1;
+    return self->founded ? self->needed_version : (uint32_t)CLUSTER_VERSION_MIN;
 }
 
 enum status identity_keep_versions(struct identity *self, uint32_t needed, uint32_t known,
@@ -517,7 +536,6 @@ uint64_t identity_support_ns(const struct identity *self) {
 }
 
 enum status identity_keep_support(struct identity *self, uint64_t support_ns, struct err *err) {
-    ASSERT(identity_needed_version(self) >= CLUSTER_VERSION_3);
     const uint64_t before_ns = self->support_ns;
     self->support_ns = support_ns;
     const enum status st = identity_store(self, err);
@@ -529,13 +547,8 @@ enum status identity_keep_rebuild(struct identity *self, const struct catalog_re
                                   struct err *err) {
     ASSERT(self->founded);
     const struct catalog_rebuild before = self->cluster.rebuild;
-    const uint32_t needed_before = self->needed_version;
     self->cluster.rebuild = *order;
-    require_version_for_rebuild(self);
     const enum status st = identity_store(self, err);
-    if (st != STATUS_OK) {
-        self->cluster.rebuild = before;
-        self->needed_version = needed_before;
-    }
+    if (st != STATUS_OK) { self->cluster.rebuild = before; }
     return st;
 }

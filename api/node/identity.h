@@ -18,16 +18,35 @@ struct identity;
 #define IDENTITY_LOCK      "LOCK"
 #define IDENTITY_OLD_COPY  "old-copy"  // its presence says that the directory was found to be one
 
+// The envelope of the file (codec_seal). Its payload begins with the version that programs need.
+enum { IDENTITY_FORMAT = 2, IDENTITY_FORMAT_KIND = 'I', IDENTITY_SIZE_MAX = 16 << 10 };
+
 // Opens a data directory, creating it (not its parents) and its identity when there is none, and
 // raises the boot number. err names the directory or file and what is wrong with it:
 // FAILED_PRECONDITION  locked by another process; not a directory; files of somebody else in it;
 //                      an old copy
-// CORRUPT              the identity does not decode
+// CORRUPT              the identity does not decode, as one that needs migration does not
 // NOT_SUPPORTED        the cluster's version is too new for this program
 // IO                   not readable or not writable; NO_SPACE: the disk is full
 NODISCARD enum status identity_open(const char *data_dir, struct identity **out_identity,
                                     struct err *err);
 void identity_close(struct identity *self);
+
+// The steps of identity_open, for migration. None of them raises the boot number.
+// Opens an existing directory, and neither locks, reads nor changes it.
+NODISCARD enum status identity_inspect(const char *data_dir, struct identity **out_identity,
+                                       struct err *err);
+// FAILED_PRECONDITION if another process has the lock.
+NODISCARD enum status identity_lock(struct identity *self, struct err *err);
+NODISCARD enum status identity_write_pid(struct identity *self, struct err *err);
+// Makes the directory's entries durable.
+void identity_sync(const struct identity *self);
+// Appends the file to `out`. NOT_FOUND, without a message, if there is none.
+NODISCARD enum status identity_read_bytes(const struct identity *self, struct buf *out,
+                                          struct err *err);
+// Takes the identity from these bytes instead of the file.
+NODISCARD enum status identity_load_bytes(struct identity *self, struct slice bytes,
+                                          struct err *err);
 
 // Replaces a file of the directory atomically and durably, through NAME.tmp. After IO or NO_SPACE,
 // the file is unchanged. Threads may replace different files concurrently.
@@ -55,10 +74,10 @@ NODISCARD enum status identity_check_version(const struct identity *self, uint32
                                              struct err *err);
 // Returns the record of support (support.h); 0 = none.
 uint64_t identity_support_ns(const struct identity *self);
-// Keeps another one, as identity_keep_versions does. From version 3 of the cluster on.
+// Keeps another one, as identity_keep_versions does.
 NODISCARD enum status identity_keep_support(struct identity *self, uint64_t support_ns,
                                             struct err *err);
-// Stores the order to rebuild the cluster, likewise, and raises the needed version with it.
+// Stores the order to rebuild the cluster, likewise.
 NODISCARD enum status identity_keep_rebuild(struct identity *self,
                                             const struct catalog_rebuild *order, struct err *err);
 // Writes down the cluster, durably before it returns. ALREADY_EXISTS when there is one, IO or

@@ -59,9 +59,8 @@ void join_put_versions(struct codec_writer *w, const struct join_cluster *cluste
 }
 
 void join_welcome_encode(struct codec_writer *w, const struct join_cluster *cluster) {
-    const bool versioned = cluster->version > CLUSTER_VERSION_1;
-    codec_put_u8(w, versioned ? JOIN_WELCOME_VERSIONED : JOIN_WELCOME);
-    if (versioned) { join_put_versions(w, cluster); }
+    codec_put_u8(w, JOIN_WELCOME_VERSIONED);
+    join_put_versions(w, cluster);
     codec_put_raw(w, slice_make(cluster->cluster.v, sizeof(cluster->cluster.v)));
     codec_put_u32(w, cluster->self.v);
     codec_put_varint(w, cluster->member_count);
@@ -76,7 +75,7 @@ void join_welcome_encode(struct codec_writer *w, const struct join_cluster *clus
 bool join_get_versions(struct codec_reader *r, struct join_cluster *out) {
     const uint64_t version = codec_get_varint(r);
     const uint64_t founded = codec_get_varint(r);
-    if (founded < CLUSTER_VERSION_1 || founded > version || version > UINT32_MAX) { codec_fail(r); }
+    if (founded == 0 || founded > version || version > UINT32_MAX) { codec_fail(r); }
     if (r->status != STATUS_OK) { return true; }
     out->version = (uint32_t)version;
     out->founded_version = (uint32_t)founded;
@@ -86,8 +85,8 @@ bool join_get_versions(struct codec_reader *r, struct join_cluster *out) {
 enum status join_welcome_decode(struct slice body, struct join_cluster *out) {
     struct codec_reader r;
     codec_reader_init(&r, body);
-    struct join_cluster cluster = {.founded_version = CLUSTER_VERSION_1,
-                                   .version = CLUSTER_VERSION_1};
+    // Release 0.5 sends JOIN_WELCOME for a cluster at version 1. It is read only to be refused.
+    struct join_cluster cluster = {.founded_version = 1, .version = 1};
     const uint8_t kind = codec_get_u8(&r);
     if (kind != JOIN_WELCOME && kind != JOIN_WELCOME_VERSIONED) { codec_fail(&r); }
     if (kind == JOIN_WELCOME_VERSIONED && !join_get_versions(&r, &cluster)) {

@@ -34,7 +34,6 @@ struct join_cluster {
 void join_request_encode(struct codec_writer *w, const struct catalog_node *self);
 NODISCARD enum status join_request_decode(struct slice body, struct catalog_node *out);
 
-// A cluster at version 1 is described as the first release did, which refuses anything else.
 void join_welcome_encode(struct codec_writer *w, const struct join_cluster *cluster);
 // NOT_SUPPORTED, with versions in *out, when the cluster's version is too new for this program.
 NODISCARD enum status join_welcome_decode(struct slice body, struct join_cluster *out);

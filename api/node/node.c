@@ -196,6 +196,7 @@ static void on_time(void *ctx) {
     node__repair_on_time(self, now);
     node__mark_on_time(self);
     node__versions_on_time(self);
+    node__migration_on_time(self, now);
     node__support_on_time(self, now);
     node__join_on_time(self, now);
     node__peers_on_time(self, now);
@@ -375,36 +376,31 @@ static bool is_founded(const struct node *self) {
     return node_stored_cluster(self, &cluster);
 }
 
-static uint64_t memtable_size(const struct node *self, enum rocksdb_engine_use use) {
-    uint64_t buffer = use == ROCKSDB_ENGINE_LOG ? self->options.log_write_buffer_size
-                                                : self->options.write_buffer_size;
-    return buffer != 0 ? buffer : NODE_DEFAULT_WRITE_BUFFER;
+static uint64_t buffer_size(uint64_t configured) {
+    return configured != 0 ? configured : NODE_DEFAULT_WRITE_BUFFER;
 }
 
-static enum status open_engine(struct node *self, enum rocksdb_engine_use use, struct err *err) {
+static enum status open_data(struct node *self, struct err *err) {
     char path[NODE_PATH_SIZE_MAX + 8];
-    (void)snprintf(path, sizeof(path), "%s/%s", self->data_dir,
-                   use == ROCKSDB_ENGINE_LOG ? "log" : "data");
-    uint64_t cache = self->options.cache_size != 0 ? self->options.cache_size : NODE_DEFAULT_CACHE;
+    (void)snprintf(path, sizeof(path), "%s/data", self->data_dir);
     struct rocksdb_engine_options options = {
-        .use = use,
+        .use = ROCKSDB_ENGINE_DATA,
         .path = path,
-        // A member of a cluster had both stores once: a new empty one would forget votes and
-        // acknowledged writes.
-        .create_if_missing =
-            !is_founded(self) || (use == ROCKSDB_ENGINE_LOG && self->options.rebuilds_log),
-        .cache_size = use == ROCKSDB_ENGINE_LOG ? 8 << 20 : cache,
-        .write_buffer_size = memtable_size(self, use),
-        .ballast = use == ROCKSDB_ENGINE_LOG ? self->space.log : self->space.data,
+        // A member of a cluster had a store once: a new empty one would forget acknowledged writes.
+        .create_if_missing = !is_founded(self),
+        .cache_size = self->options.cache_size != 0 ? self->options.cache_size : NODE_DEFAULT_CACHE,
+        .write_buffer_size = buffer_size(self->options.write_buffer_size),
+        .ballast = self->space.data,
     };
-    if (use == ROCKSDB_ENGINE_LOG) { return node__log_open(self, &options, err); }
     return node__data_open(self, &options, err);
 }
 
 static enum status open_stores(struct node *self, struct err *err) {
-    enum status st = open_engine(self, ROCKSDB_ENGINE_DATA, err);
+    enum status st = open_data(self, err);
     if (st == STATUS_OK && self->options.rebuilds_log) { st = node__log_rebuild(self, err); }
-    if (st == STATUS_OK) { st = open_engine(self, ROCKSDB_ENGINE_LOG, err); }
+    if (st == STATUS_OK) {
+        st = node__log_open(self, buffer_size(self->options.log_write_buffer_size), err);
+    }
     if (st != STATUS_OK) { return st; }
     struct raftlog_config config = {
         .engine = self->log_engine,
@@ -413,11 +409,9 @@ static enum status open_stores(struct node *self, struct err *err) {
         .durable_ctx = self,
     };
     st = raftlog_open(&config, &self->log, err);
-    if (st == STATUS_OK && self->repair.is_due) {
-        st = open_engine(self, ROCKSDB_ENGINE_DATA, err);
-    }
+    if (st == STATUS_OK && self->repair.is_due) { st = open_data(self, err); }
     if (st != STATUS_OK) { return st; }
-    st = node__buffer_open(self, memtable_size(self, ROCKSDB_ENGINE_DATA), err);
+    st = node__buffer_open(self, buffer_size(self->options.write_buffer_size), err);
     return st == STATUS_OK && self->options.rebuilds_log ? node__log_rebuild(self, err) : st;
 }
 

@@ -88,6 +88,8 @@ void node_set_dev_clock(struct node *self, int64_t offset_ms);
 int64_t node_dev_clock(const struct node *self);
 // Loop; NULL while the node has no identity.
 struct node_core *node_core_get(struct node *self);
+// Loop: whether the node has a core whose shards are still closed (node_core_is_migrating).
+bool node_is_migrating(const struct node *self);
 struct transport *node_transport(struct node *self);
 const struct catalog_node *node_self(const struct node *self);
 // Returns the newest cluster version that this node supports.

@@ -23,7 +23,10 @@ static bool is_initialised(const struct node *self) {
 
 void node__send_welcome(struct node *self, struct transport_connection_id to, struct node_id id) {
     struct join_cluster welcome = self->cluster;
-    if (transport_connection_version(self->transport, to) < welcome.version) { return; }
+    if (node_is_migrating(self) ||
+        transport_connection_version(self->transport, to) < welcome.version) {
+        return;
+    }
     welcome.self = id;
     struct buf body;
     buf_init(&body, JOIN_BODY_SIZE_MAX);
@@ -105,6 +108,19 @@ enum status node__take_identity(struct node *self, const struct join_cluster *cl
     return node__start_core(self, err);
 }
 
+// The cluster has registered this node by now, and its upgrade would wait for it.
+static void refuse_old_cluster(struct node *self, const struct join_cluster *cluster) {
+    if (self->join_refused_version == cluster->version) { return; }
+    self->join_refused_version = cluster->version;
+    struct err remedy;
+    (void)err_set(
+        &remedy, STATUS_NOT_SUPPORTED,
+        "run `lightcone cluster upgrade --without %u` on the cluster; this node then joins",
+        cluster->self.v);
+    LOG_ERROR("node.join.cluster_too_old", LOG_U64("cluster_version", cluster->version),
+              LOG_U64("needed", CLUSTER_VERSION_MIN), LOG_STR("what_to_do", remedy.message));
+}
+
 static void on_welcome(struct node *self, struct slice body) {
     struct join_cluster cluster;
     enum status st = join_welcome_decode(body, &cluster);
@@ -121,6 +137,10 @@ static void on_welcome(struct node *self, struct slice body) {
         return;
     }
     if (is_initialised(self)) { return; }
+    if (cluster.version < CLUSTER_VERSION_MIN) {
+        refuse_old_cluster(self, &cluster);
+        return;
+    }
     struct err err;
     if (node__take_identity(self, &cluster, &err) != STATUS_OK) {
         FATAL("joining: %s", err.message);
@@ -214,7 +234,7 @@ void node__on_join(void *ctx, struct transport_connection_id from, struct bytes 
     if (joiner == NULL) { return; }
     joiner->connection = from;
     joiner->version = transport_connection_version(self->transport, from);
-    if (self->core == NULL) { return; }
+    if (self->core == NULL || node_is_migrating(self)) { return; }
     if (joiner->given.v != 0) {
         node__send_welcome(self, from, joiner->given);
     } else if (!joiner->asking) {
@@ -227,9 +247,9 @@ void node__on_join_closed(void *ctx, struct transport_connection_id id, enum sta
     for (uint32_t i = 0; i < self->options.join_count; i++) {
         if (self->join_dialled[i].v != id.v) { continue; }
         self->join_dialled[i].v = 0;
-        // A node without identity is refused only by itself, or by a cluster of a newer version.
+        // A node without identity is refused only by itself, or over the cluster version.
         self->join_ended[i] = NODE_SEED_SILENT;
         if (why == STATUS_WRONG_CLUSTER) { self->join_ended[i] = NODE_SEED_SELF; }
-        if (why == STATUS_NOT_SUPPORTED) { self->join_ended[i] = NODE_SEED_TAKEN; }
+        if (why == STATUS_NOT_SUPPORTED) { self->join_ended[i] = NODE_SEED_INCOMPATIBLE; }
     }
 }

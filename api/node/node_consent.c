@@ -6,7 +6,6 @@
 // Nothing is stored: a node that restarts has to ask again, and then learns of the other one.
 #include "api/node/node_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/loop/clock.h"
 
 #define SILENT_NS UINT64_C(2500000000)
@@ -26,10 +25,7 @@ static void send_vote(struct node *self, struct transport_connection_id to, stru
 
 static void ask(struct node *self, struct transport_connection_id to) {
     struct node_consent *consent = &self->consent;
-    if (transport_connection_hello(self->transport, to) == NULL ||
-        transport_connection_version(self->transport, to) < CLUSTER_VERSION_INIT_CONSENT) {
-        return;
-    }
+    if (transport_connection_hello(self->transport, to) == NULL) { return; }
     consent->awaited[consent->awaited_count++] = to;
     send_vote(self, to, (struct join_vote){JOIN_VOTE_ASK, consent->asked_ns});
 }

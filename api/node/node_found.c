@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Founds a cluster: fixes its id and its members in this node's durable identity, then welcomes
-// them. A seed that is late is not left out unasked: the group would begin smaller than meant.
+// Bootstraps a cluster: stores its ID and its members in this node's identity, then welcomes them.
+// By default it waits for all seeds, because the catalog's group would otherwise start too small.
 #include "api/node/node_internal.h"
 #include "controlplane/catalog/catalog_host.h"
 
@@ -32,7 +32,7 @@ static enum node_seed seed_at(const struct node *self, uint32_t place) {
         transport_connection_hello(self->transport, self->join_dialled[place]);
     if (hello == NULL) { return self->join_ended[place]; }
     if (hello->node.v != 0) { return NODE_SEED_TAKEN; }
-    return joiner_at(self, place) != NULL ? NODE_SEED_READY : NODE_SEED_ALOOF;
+    return joiner_at(self, place) != NULL ? NODE_SEED_READY : NODE_SEED_NOT_JOINING;
 }
 
 // Returns the address of the first seed in that state, or NULL.
@@ -43,7 +43,7 @@ static const char *find_seed(const struct node *self, enum node_seed state) {
     return NULL;
 }
 
-static uint32_t count_heard(const struct node *self) {
+static uint32_t count_connected(const struct node *self) {
     uint32_t count = 1;
     for (uint32_t i = 0; i < self->joiner_count; i++) {
         count += is_connected(self, &self->joiners[i]);
@@ -69,29 +69,36 @@ static enum status check(const struct node *self, uint32_t replicas, struct err 
     }
     const char *taken = find_seed(self, NODE_SEED_TAKEN);
     const char *silent = find_seed(self, NODE_SEED_SILENT);
-    const char *aloof = find_seed(self, NODE_SEED_ALOOF);
+    const char *not_joining = find_seed(self, NODE_SEED_NOT_JOINING);
     if (taken != NULL) {
         return err_set(err, STATUS_ALREADY_EXISTS,
                        "the node at %s (listed in `join`) belongs to a cluster already; this node "
                        "will join that cluster once it has a quorum",
                        taken);
     }
+    const char *incompatible = find_seed(self, NODE_SEED_INCOMPATIBLE);
+    if (incompatible != NULL) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "the node at %s (listed in `join`) has no cluster version in common with "
+                       "this node; upgrade the older of the two",
+                       incompatible);
+    }
     if (replicas != 0 && (replicas % 2 == 0 || replicas > SHARD_REPLICAS_MAX)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "%u is not an odd number from 1 to %d",
                        replicas, SHARD_REPLICAS_MAX);
     }
-    if (replicas == 0 && (silent != NULL || aloof != NULL)) {
+    if (replicas == 0 && (silent != NULL || not_joining != NULL)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "the node at %s (listed in `join`) %s; to initialize the cluster without "
                        "it, set the number of catalog replicas with --replicas N",
-                       silent != NULL ? silent : aloof,
+                       silent != NULL ? silent : not_joining,
                        silent != NULL ? "is silent" : "does not list this node in its own `join`");
     }
-    if (count_heard(self) < replicas) {
+    if (count_connected(self) < replicas) {
         return err_set(
             err, STATUS_FAILED_PRECONDITION,
             "replicas: %u requested, but only %u of the nodes (including this one) responded%s%s",
-            replicas, count_heard(self), silent != NULL ? "; unreachable: " : "",
+            replicas, count_connected(self), silent != NULL ? "; unreachable: " : "",
             silent != NULL ? silent : "");
     }
     return node__check_not_yielding(self, err);
@@ -171,7 +178,9 @@ enum status node_init_cluster(struct node *self, uint32_t replicas, struct err *
     enum status st = check(self, replicas, err);
     if (st == STATUS_OK) { st = node__check_consent(self, err); }
     if (st != STATUS_OK) { return st; }
-    if (replicas == 0) { replicas = count_heard(self) >= MEMBERS_DEFAULT ? MEMBERS_DEFAULT : 1; }
+    if (replicas == 0) {
+        replicas = count_connected(self) >= MEMBERS_DEFAULT ? MEMBERS_DEFAULT : 1;
+    }
     struct join_cluster cluster = {.self = {1}, .founded_version = common_version(self)};
     cluster.version = cluster.founded_version;
     random_cluster_id(&cluster.cluster);

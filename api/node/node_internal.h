@@ -39,9 +39,10 @@ struct node_joiner {
 enum node_seed {
     NODE_SEED_SILENT,
     NODE_SEED_SELF,
-    NODE_SEED_ALOOF,  // answers, and has not asked this node to join
+    NODE_SEED_NOT_JOINING,  // answers, but has not asked this node to join
     NODE_SEED_READY,
-    NODE_SEED_TAKEN,  // belongs to a cluster
+    NODE_SEED_TAKEN,         // belongs to a cluster
+    NODE_SEED_INCOMPATIBLE,  // it and this node have no cluster version in common
 };
 
 struct node_consent {
@@ -99,7 +100,6 @@ struct node_repair {
 struct node_segments_job {
     struct worker_job job;
     struct node *node;
-    enum status status;
     bool running;
 };
 
@@ -109,8 +109,6 @@ struct node_segments {
     struct worker *preparer;
     struct node_segments_job maintain;
     struct node_segments_job prepare;
-    uint64_t convert_due_ns;
-    bool converted;
 };
 
 struct node_buffer_job {
@@ -207,6 +205,16 @@ struct node_revoked {
     struct bytes *saving;   // the flusher's, while it runs
 };
 
+enum { NODE_MIGRATION_TEXT_SIZE = 320 };
+
+// What the log has said about the migration.
+struct node_migration_log {
+    bool is_migrating;
+    uint64_t check_ns;
+    uint64_t repeat_ns;
+    char text[NODE_MIGRATION_TEXT_SIZE];
+};
+
 struct node_reads {
     struct pool *pool;
     _Atomic uint64_t cached;  // blocks that short jobs found in the cache
@@ -259,6 +267,7 @@ struct node {
     uint64_t housekeeping_due_ns;
     uint64_t join_due_ns;
     uint32_t join_rounds;
+    uint32_t join_refused_version;  // of the last cluster that this node could not join; 0 = none
     // by place in the join list; 0 = none
     struct transport_connection_id join_dialled[NODE_JOIN_MAX];
     enum node_seed join_ended[NODE_JOIN_MAX];  // as the end of its latest connection has shown
@@ -266,6 +275,7 @@ struct node {
     struct node_roster roster;
     struct node_revoked revoked;
     struct node_events events;
+    struct node_migration_log migration;
     struct node_joiner joiners[NODE_JOINERS_MAX];
     uint32_t joiner_count;
     struct node_consent consent;
@@ -317,6 +327,11 @@ void node__tell_joined(const struct node *self);
 void node__tell_started(const struct node *self);
 void node__roster_turn(struct node *self);
 
+// node_migration.c
+// Says what a migrating node is waiting for, and the remedy.
+void node__migration_describe(const struct node *self, char out[NODE_MIGRATION_TEXT_SIZE]);
+void node__migration_on_time(struct node *self, uint64_t now_ns);
+
 // node_reads.c
 NODISCARD enum status node__reads_open(struct node *self, struct err *err);
 // Sets the metrics of the pool; on any thread.
@@ -358,9 +373,8 @@ void node__versions_on_time(struct node *self);
 void node__support_on_time(struct node *self, uint64_t now_ns);
 
 // node_log.c
-// `legacy` is how to open the directory if it has not been converted to segments.
-NODISCARD enum status node__log_open(struct node *self, const struct rocksdb_engine_options *legacy,
-                                     struct err *err);
+// Opens the store beneath the Raft log. Creates it for a new node, and for --unsafe-rebuild-log.
+NODISCARD enum status node__log_open(struct node *self, uint64_t index_size, struct err *err);
 // Makes the log of a stopped node tolerate a bad sector. Best effort.
 void node__log_finish(struct node *self);
 // Fills the new log for --unsafe-rebuild-log. Before the log is open, only checks that it may.

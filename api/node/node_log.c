@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_log.c - opens the store beneath the Raft log, and schedules its background work.
-//
-// A new node starts with RocksDB too, because it may join a cluster at an older version. It
-// converts the empty store as soon as its identity records a version that allows segments.
 #include "api/node/node_internal.h"
 #include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
@@ -11,34 +8,91 @@
 #include "dataplane/replica/replica_recover.h"
 #include "storage/seglog/seglog_posix.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-#define CONVERT_RETRY_NS UINT64_C(60000000000)
+enum { DIRECTORY_MODE = 0750 };
 
-enum { SEGMENT_SIZE = 16 << 20 };
+struct log_files {
+    bool has_manifest;
+    bool has_segments;
+    bool has_others;
+};
 
-enum status node__log_open(struct node *self, const struct rocksdb_engine_options *legacy,
-                           struct err *err) {
+static enum status note_file(void *ctx, const char *name) {
+    struct log_files *files = ctx;
+    if (strcmp(name, SEGLOG_MANIFEST) == 0) {
+        files->has_manifest = true;
+    } else if (seglog_is_own_file(name)) {
+        files->has_segments = true;
+    } else if (strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
+               strcmp(name, "lost+found") != 0) {
+        files->has_others = true;
+    }
+    return STATUS_OK;
+}
+
+static enum status make_directory(const struct node *self, const char *path, struct err *err) {
+    if (mkdir(path, DIRECTORY_MODE) != 0 && errno != EEXIST) {
+        return err_set(err, STATUS_IO, "%s: %s", path, strerrordesc_np(errno));
+    }
+    const int parent = open(self->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (parent < 0 || fsync(parent) != 0) {
+        FATAL("cannot sync %s: %s", self->data_dir, strerrordesc_np(errno));
+    }
+    (void)close(parent);
+    return STATUS_OK;
+}
+
+// A member of a cluster once had a log. An empty one would forget votes and acknowledged writes.
+static enum status create_if_new(struct node *self, const char *path,
+                                 const struct seglog_options *options, struct err *err) {
+    struct log_files files = {0};
+    if (options->dir->list(options->dir, note_file, &files) != STATUS_OK && errno != ENOENT) {
+        return err_set(err, STATUS_IO, "%s: %s", path, strerrordesc_np(errno));
+    }
+    if (files.has_manifest) { return STATUS_OK; }
+    struct join_cluster cluster;
+    const bool is_member = identity_cluster(self->identity, &cluster);
+    if (files.has_others || (files.has_segments && is_member)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "%s has files but no " SEGLOG_MANIFEST
+                       ": it is not a store, or the file was lost; nothing was changed",
+                       path);
+    }
+    if (is_member && !self->options.rebuilds_log) {
+        return err_set(err, STATUS_NOT_FOUND, "%s does not contain a store", path);
+    }
+    enum status st = make_directory(self, path, err);
+    if (st != STATUS_OK) { return st; }
+    st = seglog_create(options, NULL);
+    return st == STATUS_OK ? st : err_set(err, st, "cannot create %s: %s", path, status_text(st));
+}
+
+enum status node__log_open(struct node *self, uint64_t index_size, struct err *err) {
     struct node_segments *segments = &self->segments;
     const struct worker_config config = {.name = "logfiles", .jobs_max = 2};
     enum status st = worker_create(&config, &segments->preparer, err);
     if (st != STATUS_OK) { return st; }
-    segments->dir = seglog_posix_create(legacy->path);
-    seglog_posix_set_ballast(segments->dir, legacy->ballast);
-    struct seglog_options options = {
+    char path[NODE_PATH_SIZE_MAX + 8];
+    (void)snprintf(path, sizeof(path), "%s/log", self->data_dir);
+    segments->dir = seglog_posix_create(path);
+    seglog_posix_set_ballast(segments->dir, self->space.log);
+    const struct seglog_options options = {
         .dir = segments->dir,
-        .close_legacy = engine_close,
-        .segment_size = SEGMENT_SIZE,
-        .index_size = legacy->write_buffer_size,
+        .segment_size = SEGLOG_SEGMENT_SIZE,
+        .index_size = index_size,
         .random = identity_incarnation(self->identity) ^ loop_wall_us(),
     };
-    segments->converted = seglog_exists(segments->dir);
-    if (!segments->converted) { st = rocksdb_engine_open(legacy, &options.legacy, err); }
+    st = create_if_new(self, path, &options, err);
     if (st != STATUS_OK) { return st; }
     st = seglog_open(&options, &segments->log, err);
     if (st != STATUS_OK) {
-        err_wrap(err, "%s", legacy->path);
+        err_wrap(err, "%s", path);
         return st;
     }
     self->log_engine = seglog_engine(segments->log);
@@ -47,7 +101,7 @@ enum status node__log_open(struct node *self, const struct rocksdb_engine_option
 
 enum status node__log_rebuild(struct node *self, struct err *err) {
     char path[NODE_PATH_SIZE_MAX + 16];
-    (void)snprintf(path, sizeof(path), "%s/log/CURRENT", self->data_dir);
+    (void)snprintf(path, sizeof(path), "%s/log/" SEGLOG_MANIFEST, self->data_dir);
     struct join_cluster cluster = {0};
     (void)identity_cluster(self->identity, &cluster);
     const struct node_log_rebuild rebuild = {
@@ -72,10 +126,7 @@ enum status node__log_rebuild(struct node *self, struct err *err) {
 
 // The flush comes first: after a read error, recovery discards the entries up to a checkpoint.
 void node__log_finish(struct node *self) {
-    if (self->cluster.version < CLUSTER_VERSION_LOG_REPAIR || !self->segments.converted ||
-        self->disk != NODE_DISK_OK || self->room != REPLICA_ROOM_ENOUGH) {
-        return;
-    }
+    if (self->disk != NODE_DISK_OK || self->room != REPLICA_ROOM_ENOUGH) { return; }
     struct replica_table *table = node_core_table(self->core);
     (void)replica_table_flush_begin(table);
     if (engine_flush(self->data_engine) == STATUS_OK) { replica_table_checkpoint(table); }
@@ -89,25 +140,10 @@ void node__log_close(struct node *self) {
 }
 
 static void maintain_run(struct worker_job *base) {
-    struct node_segments_job *job = (struct node_segments_job *)base;
-    struct seglog *log = job->node->segments.log;
-    job->status = seglog_maintain(log);
-    if (job->status != STATUS_OK && seglog_is_converted(log)) {
-        FATAL("cannot write the Raft log in %s/log: %s", job->node->data_dir,
-              status_text(job->status));
-    }
-}
-
-static void maintain_done(struct worker_job *base) {
-    struct node_segments_job *job = (struct node_segments_job *)base;
-    struct node_segments *segments = &job->node->segments;
-    job->running = false;
-    if (job->status != STATUS_OK) {
-        LOG_WARN("node.log.not_converted", LOG_STATUS("status", job->status));
-        segments->convert_due_ns = loop_monotonic_ns() + CONVERT_RETRY_NS;
-    } else if (!segments->converted && seglog_is_converted(segments->log)) {
-        LOG_INFO("node.log.converted");
-        segments->converted = true;
+    const struct node *self = ((struct node_segments_job *)base)->node;
+    const enum status st = seglog_maintain(self->segments.log);
+    if (st != STATUS_OK) {
+        FATAL("cannot write the Raft log in %s/log: %s", self->data_dir, status_text(st));
     }
 }
 
@@ -116,7 +152,7 @@ static void prepare_run(struct worker_job *base) {
     seglog_prepare(((struct node_segments_job *)base)->node->segments.log);
 }
 
-static void prepare_done(struct worker_job *base) {
+static void job_done(struct worker_job *base) {
     ((struct node_segments_job *)base)->running = false;
 }
 
@@ -131,21 +167,12 @@ static void submit(struct node *self, struct worker *worker, struct node_segment
 void node__log_turn(struct node *self) {
     struct node_segments *segments = &self->segments;
     if (self->stopping) { return; }
-    // This version is durable in the identity, which older binaries then refuse.
-    if (!segments->converted && self->cluster.version >= CLUSTER_VERSION_LOG_SEGMENTS &&
-        loop_monotonic_ns() >= segments->convert_due_ns) {
-        segments->convert_due_ns = UINT64_MAX;
-        seglog_convert(segments->log);
-    }
-    if (self->cluster.version >= CLUSTER_VERSION_LOG_REPAIR) {
-        seglog_enable_copies(segments->log);
-    }
     if (seglog_wants_maintain(segments->log)) {
         submit(self, self->log_writer, &segments->maintain,
-               (struct worker_job){.run = maintain_run, .done = maintain_done});
+               (struct worker_job){.run = maintain_run, .done = job_done});
     }
     if (seglog_wants_prepare(segments->log)) {
         submit(self, segments->preparer, &segments->prepare,
-               (struct worker_job){.run = prepare_run, .done = prepare_done});
+               (struct worker_job){.run = prepare_run, .done = job_done});
     }
 }

@@ -33,6 +33,7 @@ enum node_check {
     NODE_CHECK_DEAD_LETTERS,
     NODE_CHECK_HOMES,
     NODE_CHECK_JOBS,
+    NODE_CHECK_MIGRATION,
     NODE_CHECK_COUNT
 };
 
@@ -52,7 +53,7 @@ struct node_finding {
 
 struct node_verdict {
     bool local;         // check only this node, and the shards that it leads
-    bool is_brief;      // check only whether the node is isolated; needs no summary
+    bool is_brief;      // check only for isolation and migration; needs no summary
     uint64_t asked_ns;  // unless 0, a peer that was not heard since then is a finding
     void (*found)(void *ctx, const struct node_finding *finding);  // may be NULL
     void *ctx;

@@ -23,7 +23,6 @@ static void on_stored(struct worker_job *job) {
              LOG_STR("by", recovery->by), LOG_STR("reason", recovery->reason));
     node->cluster.rebuild = self->order;
     node->peers.is_pruned = false;
-    transport_set_version_min(node->transport, CLUSTER_VERSION_RANGE_RECOVERY);
 }
 
 void node_store_rebuild(struct node *self, const struct node_plan *plan) {

@@ -187,6 +187,8 @@ static void update_files(struct node *self) {
 
 static const char *find_obstacle(struct node *self) {
     if (self->repair.failure.status != STATUS_OK) { return self->repair.failure.message; }
+    // Nothing is known about the other copies of a closed shard.
+    if (node_is_migrating(self)) { return "the cluster is being migrated"; }
     if (self->repair.is_immovable) { return "data/ is a symbolic link or a mount point"; }
     if (self->space.data_free_size < self->space.data_size + self->options.disk_reserve_size) {
         return "the disk has no space for a second copy of data/";

@@ -181,9 +181,6 @@ static struct node_rewrite *slot_for(struct node *node,
 }
 
 static const char *obstacle_of(const struct node *node) {
-    if (!node->segments.converted) {
-        return "its Raft log has an older format; run `lightcone cluster upgrade`";
-    }
     if (node->repair.has_quarantine) { return "data.quarantine stays until its repair has ended"; }
     // A step also rewrites the files around its range. It must not cause commits to be rejected.
     const uint64_t step_size = min_u64(node->space.data_size, (uint64_t)2 * STEP_SIZE);

@@ -41,7 +41,8 @@ static void done(struct worker_job *job) {
 
 void node__sweep_on_time(struct node *self, uint64_t now_ns) {
     struct node_sweep_job *job = &self->sweep_job;
-    if (self->core == NULL || self->stopping || job->running || now_ns + SLACK_NS < job->due_ns) {
+    if (self->core == NULL || node_is_migrating(self) || self->stopping || job->running ||
+        now_ns + SLACK_NS < job->due_ns) {
         return;
     }
     apply_sweep_set_pause(node_core_apply(self->core), now_ns < job->pause_end_ns);

@@ -56,6 +56,7 @@ static const struct {
     [NODE_CHECK_DEAD_LETTERS] = {"dead_letters", "outbox topics list"},
     [NODE_CHECK_HOMES] = {"homes", "keyspace list --lag"},
     [NODE_CHECK_JOBS] = {"jobs", "job list"},
+    [NODE_CHECK_MIGRATION] = {"migration", "node list"},
 };
 
 const char *node_check_name(enum node_check check) {
@@ -571,10 +572,24 @@ static void check_grants(struct node_verdict *self, const struct node *node) {
            node->self.id.v);
 }
 
+// The other checks assume open shards.
+static void check_migration(struct node_verdict *self, struct node *node) {
+    char text[NODE_MIGRATION_TEXT_SIZE];
+    node__migration_describe(node, text);
+    report(self, NODE_CHECK_MIGRATION, NODE_CRITICAL, "%s", text);
+    if (self->is_brief) { return; }
+    check_quorum(self, node->core);
+    check_certificate(self, node);
+}
+
 void node_verdict_check(struct node_verdict *self, struct node *node,
                         const struct node_summary *summary) {
     const struct catalog *catalog = node_core_catalog(node->core);
     self->catalog = catalog;
+    if (node_is_migrating(node)) {
+        check_migration(self, node);
+        return;
+    }
     const bool is_isolated = check_isolation(self, node);
     if (self->is_brief) { return; }
     if (catalog_node_count(catalog) == 0) {

@@ -16,8 +16,7 @@ void rpc_epochs_set(struct rpc_server *server, const struct catalog_epoch_list *
     struct rpc_epochs *self = &server->epochs;
     (void)pthread_mutex_lock(&self->mu);
     self->is_set = true;
-    self->precedes_all = list == NULL;
-    self->list = list != NULL ? *list : (struct catalog_epoch_list){0};
+    self->list = *list;
     self->newest = catalog_epoch_newest(&self->list);
     (void)pthread_mutex_unlock(&self->mu);
 }
@@ -44,9 +43,7 @@ static enum catalog_epoch_verdict judge(struct rpc_epochs *self, uint64_t epoch)
     if (epoch == 0 || epoch == self->newest) { return CATALOG_EPOCH_KNOWN; }
     (void)pthread_mutex_lock(&self->mu);
     enum catalog_epoch_verdict verdict = catalog_epoch_judge(&self->list, epoch);
-    if (self->precedes_all) {
-        verdict = CATALOG_EPOCH_UNDONE;
-    } else if (verdict == CATALOG_EPOCH_NEWER && self->is_set && began_in_this_run(self, epoch)) {
+    if (verdict == CATALOG_EPOCH_NEWER && self->is_set && began_in_this_run(self, epoch)) {
         verdict = CATALOG_EPOCH_KNOWN;
     }
     (void)pthread_mutex_unlock(&self->mu);

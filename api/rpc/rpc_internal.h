@@ -211,7 +211,6 @@ struct rpc_epochs {
     uint64_t started_ns;
     pthread_mutex_t mu;  // guards the rest
     bool is_set;
-    bool precedes_all;
     struct catalog_epoch_list list;
 };
 
@@ -241,6 +240,7 @@ struct rpc_server {
     struct rpc_health health;
     struct rpc_cluster cluster;
     struct rpc_epochs epochs;
+    atomic_bool is_migrating;
     struct rpc_admission *admission;
     uint64_t upload_excess;  // of all calls; guarded by the mutex of uploads.c
     // Relaxed counters, but for stopping: released by rpc_stop, acquired by accepts.
@@ -319,6 +319,7 @@ void rpc__count_wrong_cluster(void);
 
 // epoch.c: checks the metadata `lightcone-epoch`.
 bool rpc__epoch_refuses(struct rpc_call *call, struct rpc_error *out);
+bool rpc__migration_refuses(const struct rpc_call *call, struct rpc_error *out);
 // Returns false if the response needs no such header.
 bool rpc__epoch_header(const struct rpc_call *call, grpc_metadata *out);
 

@@ -78,6 +78,11 @@ void rpc__open(struct rpc_call *call, struct slice request) {
         rpc_refuse(call, &error);
         return;
     }
+    struct rpc_error refusal;
+    if (rpc__migration_refuses(call, &refusal)) {
+        rpc_refuse(call, &refusal);
+        return;
+    }
     rpc__call_opened(call);
     const struct rpc_gate *gate = call->slot->gate;
     if (gate != NULL && !gate->admit(gate->ctx, call, call->slot->rule, request)) { return; }

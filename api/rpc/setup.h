@@ -53,9 +53,12 @@ void rpc_hello_register(struct rpc_server *server, const char *region);
 // One thread at a time. A repeated call must pass the same values.
 void rpc_cluster_set(struct rpc_server *server, const uint8_t id[RPC_CLUSTER_ID_SIZE],
                      uint32_t node);
-// Sets the epochs that calls are checked against. NULL means that the cluster never had any. Until
-// the first call, the node counts as behind every client that has an epoch.
+// Sets the epochs that calls are checked against. Until the first call, the node counts as
+// behind every client that has an epoch.
 void rpc_epochs_set(struct rpc_server *server, const struct catalog_epoch_list *list);
+// Any thread. Meanwhile, all listeners refuse calls with UNAVAILABLE, except for health checks and
+// what `cluster status`, `cluster upgrade` and `cluster unsafe-recover` need.
+void rpc_set_migrating(struct rpc_server *server, bool is_migrating);
 
 // --- Testing whether the loaded gRPC library calls the functions that this package replaces ---
 // Invariants: the test opens no network port and no file, and counts in no metric.

@@ -254,6 +254,7 @@ enum status transport_create(const struct transport_config *config, struct trans
     set_defaults(&self->config);
     self->loop = config->loop;
     self->uv = loop_uv(config->loop);
+    self->version_min = CLUSTER_VERSION_MIN;
     self->hello.instance = transport_instance(loop_entropy(), self->config.spoken_version);
     set_hello(self, &config->identity);
     transport_pool_init(&self->pool);

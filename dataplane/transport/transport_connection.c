@@ -12,7 +12,6 @@
 // no callback is needed.
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/obs/log.h"
@@ -244,8 +243,6 @@ static struct transport_frame *take_for_peer(struct transport_connection *conn) 
     if (frame == NULL || frame->buf.size <= TRANSPORT_FRAME_HEADER_SIZE + TRANSPORT_FRAGMENT_SIZE) {
         return frame;
     }
-    const bool is_old = transport_hello_version(&conn->hello) < CLUSTER_VERSION_FRAGMENTS;
-    if (is_old) { return frame; }
     conn->large = frame;
     return take_fragment(conn);
 }

@@ -7,7 +7,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
-#include "dataplane/base/cluster_version.h"
 
 #include <assert.h>
 #include <string.h>
@@ -176,14 +175,14 @@ enum status transport_hello_put(struct buf *out, const struct transport_hello *h
 #define INSTANCE_MARK UINT64_C(0x4c435600)  // "LCV"
 
 uint64_t transport_instance(uint64_t random, uint32_t cluster_version) {
-    ASSERT(cluster_version >= CLUSTER_VERSION_1 && cluster_version <= UINT8_MAX);
+    ASSERT(cluster_version > 0 && cluster_version <= UINT8_MAX);
     return (random & ~(uint64_t)UINT32_MAX) | INSTANCE_MARK | cluster_version;
 }
 
 uint32_t transport_hello_version(const struct transport_hello *hello) {
     const uint64_t low = hello->instance & UINT32_MAX;
     const uint32_t version = (uint32_t)(low & UINT8_MAX);
-    return low - version == INSTANCE_MARK && version > 0 ? version : (uint32_t)CLUSTER_VERSION_1;
+    return low - version == INSTANCE_MARK && version > 0 ? version : 1;
 }
 
 // Printable ASCII without spaces: it will be shown in logs and given to the resolver.

@@ -119,7 +119,7 @@ uint64_t transport_instance(uint64_t random, uint32_t cluster_version);
 // The newest cluster version that the sender speaks; 1 when it names none.
 uint32_t transport_hello_version(const struct transport_hello *hello);
 
-// A sender of 0 is left out, as receivers that do not speak cluster version 11 require.
+// A sender of 0 is left out.
 NODISCARD enum status transport_refusal_put(struct buf *out, enum transport_refusal refusal,
                                             struct node_id sender);
 // out_text is a view; a reason newer than this program reads as TRANSPORT_REFUSAL_COUNT.

@@ -67,7 +67,8 @@ static void refuse(struct transport_connection *conn, enum transport_refusal ref
     }
     if (!is_self(conn, theirs)) { log_refusal(conn, "transport.refused", refusal, theirs); }
     struct transport_frame *frame = transport_frame_acquire(&self->pool);
-    const bool named = theirs != NULL && transport_hello_version(theirs) >= CLUSTER_VERSION_REBUILD;
+    // The oldest releases could not decode a named refusal, and would not log its reason.
+    const bool named = theirs != NULL && transport_hello_version(theirs) >= CLUSTER_VERSION_MIN;
     enum status st =
         transport_refusal_put(&frame->buf, refusal, named ? self->hello.node : (struct node_id){0});
     ASSERT(st == STATUS_OK);

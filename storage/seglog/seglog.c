@@ -19,9 +19,7 @@ void seglog__unlock(struct seglog *self) {
 }
 
 void seglog__unlock_changed(struct seglog *self) {
-    self->wants_maintain = self->legacy != NULL
-                               ? self->converting
-                               : seglog__wants_protection(self) || seglog__wants_reclaim(self);
+    self->wants_maintain = seglog__wants_protection(self) || seglog__wants_reclaim(self);
     self->wants_prepare = seglog__has_file_work(self);
     seglog__unlock(self);
 }
@@ -48,7 +46,6 @@ static enum status ops_write(struct engine *engine, struct engine_batch *base, b
     const struct seglog_batch *batch = (struct seglog_batch *)base;
     ASSERT(sync);  // recovery allows for only one unsynced group
     self->recent_size = (self->wants_maintain ? self->recent_size : 0) + engine_batch_size(base);
-    if (self->legacy != NULL) { return seglog__legacy_write(self, batch); }
     enum status st = self->failure;
     if (st == STATUS_OK) { st = seglog__append_copy(self); }
     if (st == STATUS_OK) { st = seglog__append(self, batch, !MUTANT(GROUP_NOT_SYNCED)); }
@@ -68,7 +65,6 @@ static void ops_pressure(struct engine *engine, struct engine_pressure *out) {
     struct seglog *self = (struct seglog *)engine;
     *out = (struct engine_pressure){.disk_free_size = self->dir->free_size(self->dir)};
     seglog__lock(self);
-    if (self->legacy != NULL) { engine_pressure(self->legacy, out); }
     out->memtable_size += self->index.size;
     count_files(self->segments, self->segment_count, out);
     count_files(self->retired, self->retired_count, out);
@@ -77,12 +73,10 @@ static void ops_pressure(struct engine *engine, struct engine_pressure *out) {
     seglog__unlock(self);
 }
 
+// The log has no compactions to fall behind with.
 static uint32_t ops_debt(struct engine *engine) {
-    struct seglog *self = (struct seglog *)engine;
-    seglog__lock(self);
-    const uint32_t debt = self->legacy != NULL ? engine_debt(self->legacy) : 0;
-    seglog__unlock(self);
-    return debt;
+    (void)engine;
+    return 0;
 }
 
 static uint32_t ops_memtable_percent(struct engine *engine) {
@@ -95,9 +89,6 @@ static uint32_t ops_memtable_percent(struct engine *engine) {
 
 static void ops_close(struct engine *engine) {
     struct seglog *self = (struct seglog *)engine;
-    if (self->legacy != NULL && self->options.close_legacy != NULL) {
-        self->options.close_legacy(self->legacy);
-    }
     seglog__retire(self, self->segment_count);
     for (uint32_t i = 0; i < self->retired_count; i++) {
         self->dir->close(self->dir, self->retired[i].file);
@@ -128,15 +119,13 @@ static const struct engine_ops OPS = {
 
 // --- The log ---
 
-enum status seglog_open(const struct seglog_options *options, struct seglog **out_log,
-                        struct err *err) {
+struct seglog *seglog__new(const struct seglog_options *options) {
     ASSERT(options->segment_size >= seglog__bytes(SEGLOG_PAGE_SECTORS));
     ASSERT(options->index_size > 0);
     struct seglog *self = mem_alloc(sizeof(*self));
     self->base.ops = &OPS;
     self->options = *options;
     self->dir = options->dir;
-    self->legacy = options->legacy;
     self->free_size = UINT64_MAX;
     self->index = (struct seglog_index){.dropped = seglog__slot_dropped, .ctx = self};
     seglog__faults_init(self);
@@ -144,13 +133,18 @@ enum status seglog_open(const struct seglog_options *options, struct seglog **ou
     buf_init(&self->sectors, SEGLOG_BUF_SIZE_MAX);
     (void)pthread_mutex_init(&self->mu, NULL);
     (void)pthread_mutex_init(&self->spare_mu, NULL);
+    return self;
+}
+
+enum status seglog_open(const struct seglog_options *options, struct seglog **out_log,
+                        struct err *err) {
+    struct seglog *self = seglog__new(options);
     const enum status st = seglog__recover(self, err);
     if (st != STATUS_OK) {
         ops_close(&self->base);
         return st;
     }
     seglog__lock(self);
-    self->has_legacy_files = self->legacy == NULL;  // a crash may have left some
     seglog__unlock_changed(self);
     *out_log = self;
     return STATUS_OK;
@@ -176,7 +170,6 @@ enum status seglog_maintain(struct seglog *self) {
     const uint64_t step = max_u64(size / STEPS_PER_SEGMENT, seglog__bytes(2));
     const uint64_t budget = step + min_u64(2 * self->recent_size, 4 * size);
     self->recent_size = 0;
-    if (self->legacy != NULL) { return seglog__convert_step(self, budget); }
     if (self->failure == STATUS_OK) { self->failure = seglog__reclaim_step(self, budget); }
     return self->failure;
 }

@@ -48,15 +48,14 @@ struct seglog_dir {
 
 // --- The log ---
 
+#define SEGLOG_MANIFEST "CURRENT"
+
+enum { SEGLOG_SEGMENT_SIZE = 16 << 20 };  // of a node's log
+
 struct seglog;
 
 struct seglog_options {
     struct seglog_dir *dir;
-    // The RocksDB store in the same directory, or NULL if seglog_exists. It serves all reads and
-    // writes until it is converted.
-    struct engine *legacy;
-    // Called once, when `legacy` is no longer needed. May be NULL.
-    void (*close_legacy)(struct engine *legacy);
     // Segments grow from 1/64 of this size with the amount written. A power of two, at least 4096.
     uint32_t segment_size;
     uint64_t index_size;  // bytes of index at which engine_memtable_percent is 100; not 0
@@ -65,6 +64,12 @@ struct seglog_options {
 
 // Returns whether the directory holds a segment log rather than a RocksDB store or nothing.
 bool seglog_exists(struct seglog_dir *dir);
+// Returns whether the name is that of a segment or of an unfinished manifest.
+bool seglog_is_own_file(const char *name);
+// Atomically creates a log with the ENGINE_LOG records of `source`, which it always closes, or an
+// empty log if that is NULL. The directory must hold no log: its segments are deleted, and the last
+// step replaces SEGLOG_MANIFEST.
+NODISCARD enum status seglog_create(const struct seglog_options *options, struct engine *source);
 // STATUS_CORRUPT and STATUS_NOT_SUPPORTED leave the files unchanged. err names the file.
 NODISCARD enum status seglog_open(const struct seglog_options *options, struct seglog **out_log,
                                   struct err *err);
@@ -76,25 +81,18 @@ NODISCARD enum status seglog_open(const struct seglog_options *options, struct s
 // engine_take_fault returns the key of each record that could not be read.
 struct engine *seglog_engine(struct seglog *self);
 
-// Lets seglog_maintain convert the legacy store. Older binaries cannot read the result.
-void seglog_convert(struct seglog *self);
-bool seglog_is_converted(struct seglog *self);
-
-// Makes each segment that is sealed from now on end with a second copy of its metadata.
-void seglog_enable_copies(struct seglog *self);
 // Has seglog_maintain repeat the keys and metadata that the active segment has gained, so that a
-// bad sector among them cannot fail the next open. Needs seglog_enable_copies.
+// bad sector among them cannot fail the next open.
 void seglog_request_summary(struct seglog *self);
 // Seals the active segment early, so that a bad sector in it cannot fail the next open. Does
-// nothing on a nearly full disk, or before the conversion. Only the writer may call it.
+// nothing on a nearly full disk. Only the writer may call it.
 NODISCARD enum status seglog_seal(struct seglog *self);
 
 // Reports the disk's free space. Near the reserve, the log keeps only small files for reuse.
 void seglog_set_space(struct seglog *self, uint64_t free_size, uint64_t reserve_size);
 
-// Runs one step of conversion or of reclaiming old segments. An error during conversion abandons
-// it until the next seglog_convert. Once seglog_is_converted, an error fails all later writes,
-// but a full disk only postpones the step.
+// Runs one step of protecting the active segment or of reclaiming old ones. An error fails all
+// later writes, but a full disk only postpones the step.
 NODISCARD enum status seglog_maintain(struct seglog *self);
 bool seglog_wants_maintain(const struct seglog *self);
 
@@ -103,7 +101,7 @@ void seglog_prepare(struct seglog *self);
 bool seglog_wants_prepare(const struct seglog *self);
 
 // Has those steps replace every present file, so that no removed record remains. Returns a ticket.
-// A restart forgets the request. The log must be converted.
+// A restart forgets the request.
 uint32_t seglog_purge(struct seglog *self);
 // Returns whether those files are durably gone. It waits for the disk.
 bool seglog_is_purged(struct seglog *self, uint32_t ticket);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A cursor copies its record, and pins nothing between moves. The writer can therefore reuse a
-// segment, or close the legacy store, at any other time.
+// segment at any other time.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "storage/seglog/seglog_internal.h"
@@ -8,9 +8,8 @@
 struct seglog_cursor {
     struct engine_cursor base;
     struct seglog *log;
-    struct seglog_cursor *next;    // guarded by the log's mu
-    struct engine_cursor *legacy;  // likewise
-    uint32_t reading;              // likewise: the id of a segment, or 0
+    struct seglog_cursor *next;  // guarded by the log's mu
+    uint32_t reading;            // likewise: the id of a segment, or 0
     struct buf key;
     struct buf value;
     enum status status;
@@ -21,14 +20,6 @@ static void copy(struct buf *to, struct slice from) {
     (void)seglog__scratch(to, from.size);
     const enum status st = buf_append(to, from);
     ASSERT(st == STATUS_OK);
-}
-
-static void load_legacy(struct seglog_cursor *self) {
-    self->valid = engine_cursor_valid(self->legacy);
-    self->status = self->valid ? STATUS_OK : engine_cursor_status(self->legacy);
-    if (!self->valid) { return; }
-    copy(&self->key, engine_cursor_key(self->legacy));
-    copy(&self->value, engine_cursor_value(self->legacy));
 }
 
 // Releases the mutex during the read, because the writer and the shard loop need it.
@@ -70,22 +61,13 @@ static void load(struct seglog_cursor *self, struct seglog_key key) {
 }
 
 static void cursor_refresh(struct engine_cursor *base) {
-    struct seglog_cursor *self = (struct seglog_cursor *)base;
-    seglog__lock(self->log);
-    if (self->legacy != NULL) { engine_cursor_refresh(self->legacy); }
-    seglog__unlock(self->log);
-    self->valid = false;
+    ((struct seglog_cursor *)base)->valid = false;
 }
 
 static void cursor_seek(struct engine_cursor *base, struct slice key) {
     struct seglog_cursor *self = (struct seglog_cursor *)base;
     seglog__lock(self->log);
-    if (self->legacy != NULL) {
-        engine_cursor_seek(self->legacy, key);
-        load_legacy(self);
-    } else {
-        load(self, key.size > 0 ? seglog_key_parse(key) : (struct seglog_key){0});
-    }
+    load(self, key.size > 0 ? seglog_key_parse(key) : (struct seglog_key){0});
     seglog__unlock(self->log);
 }
 
@@ -93,12 +75,7 @@ static void cursor_next(struct engine_cursor *base) {
     struct seglog_cursor *self = (struct seglog_cursor *)base;
     ASSERT(self->valid);
     seglog__lock(self->log);
-    if (self->legacy != NULL) {
-        engine_cursor_next(self->legacy);
-        load_legacy(self);
-    } else {
-        load(self, seglog_key_next(seglog_key_parse(buf_slice(&self->key))));
-    }
+    load(self, seglog_key_next(seglog_key_parse(buf_slice(&self->key))));
     seglog__unlock(self->log);
 }
 
@@ -126,7 +103,6 @@ static void cursor_destroy(struct engine_cursor *base) {
         link = &(*link)->next;
     }
     *link = self->next;
-    if (self->legacy != NULL) { engine_cursor_destroy(self->legacy); }
     seglog__unlock(self->log);
     buf_deinit(&self->key);
     buf_deinit(&self->value);
@@ -153,16 +129,8 @@ struct engine_cursor *seglog__cursor_create(struct engine *engine, enum engine_f
     buf_init(&self->key, SEGLOG_BUF_SIZE_MAX);
     buf_init(&self->value, SEGLOG_BUF_SIZE_MAX);
     seglog__lock(log);
-    if (log->legacy != NULL) { self->legacy = engine_cursor_create(log->legacy, family); }
     self->next = log->cursors;
     log->cursors = self;
     seglog__unlock(log);
     return &self->base;
-}
-
-void seglog__cursors_leave_legacy(struct seglog *self) {
-    for (struct seglog_cursor *cursor = self->cursors; cursor != NULL; cursor = cursor->next) {
-        engine_cursor_destroy(cursor->legacy);
-        cursor->legacy = NULL;
-    }
 }

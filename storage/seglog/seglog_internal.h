@@ -65,7 +65,7 @@ void seglog_index_clear(struct seglog_index *self);
 
 // --- The log ---
 
-#define SEGLOG_MANIFEST "CURRENT"
+#define SEGLOG_MANIFEST_STAGED SEGLOG_MANIFEST ".new"
 
 enum {
     SEGLOG_PAYLOAD_SIZE = SEGLOG_SECTOR_SIZE - 16,  // the stamp takes the rest
@@ -125,22 +125,21 @@ struct seglog {
     struct seglog_dir *dir;
     atomic_bool wants_maintain;  // hints: the steps check again under mu
     atomic_bool wants_prepare;
-    atomic_bool writes_copies;
 
     // The writer's own.
     enum status failure;
     const struct seglog_batch *unfinished;  // its append ran out of space
     bool is_sealing;                        // that batch is indexed, and only the seal remains
+    bool is_uncommitted;                    // seglog_create has not written the manifest yet
     struct seglog_batch *copy;              // of live records, until it is appended
     struct buf summary;                     // of the last segment
     size_t summarized_size;                 // of the part of it that interim summaries cover
     struct buf sectors;                     // scratch
-    struct seglog_key copy_key;             // where conversion or reclaiming continues
+    struct seglog_key copy_key;             // where reclaiming continues
     uint64_t recent_size;                   // bytes of batches since the last maintenance step
 
     // The writer changes these under mu, and reads them without it.
     pthread_mutex_t mu;
-    struct engine *legacy;
     struct seglog_index index;
     struct seglog_segment *segments;
     uint32_t segment_count;
@@ -160,9 +159,7 @@ struct seglog {
     uint32_t purge_id;  // files up to this id are to be deleted
     uint64_t free_size;
     bool is_space_low;
-    bool converting;
     bool wants_summary;
-    bool has_legacy_files;
     bool spare_done;         // it is ready, or has failed
     uint32_t spare_sectors;  // for statistics
 
@@ -185,6 +182,8 @@ static inline uint32_t seglog__active_sequence(const struct seglog *self) {
 }
 
 // seglog.c
+// Returns a log without segments. engine_close frees it.
+struct seglog *seglog__new(const struct seglog_options *options);
 void seglog__lock(struct seglog *self);
 void seglog__unlock(struct seglog *self);
 // Unlocks after a change that may create or finish background work.
@@ -232,8 +231,7 @@ bool seglog__op_decode(struct codec_reader *r, struct seglog_op *out);
 
 // seglog_cursor.c
 struct engine_cursor *seglog__cursor_create(struct engine *engine, enum engine_family family);
-// Both under mu.
-void seglog__cursors_leave_legacy(struct seglog *self);
+// Under mu.
 bool seglog__is_being_read(const struct seglog *self, uint32_t id);
 
 // seglog_write.c
@@ -270,11 +268,6 @@ uint32_t seglog__choose_victims(const struct seglog *self);
 NODISCARD enum status seglog__append_copy(struct seglog *self);
 bool seglog__wants_reclaim(const struct seglog *self);
 NODISCARD enum status seglog__reclaim_step(struct seglog *self, uint64_t budget);
-
-// seglog_convert.c
-NODISCARD enum status seglog__legacy_write(struct seglog *self, const struct seglog_batch *batch);
-NODISCARD enum status seglog__convert_step(struct seglog *self, uint64_t budget);
-void seglog__remove_legacy_files(struct seglog *self);
 
 // seglog_recover.c
 NODISCARD enum status seglog__recover(struct seglog *self, struct err *err);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The manifest lists the segments, so that a missing or truncated one is detected. It takes the
-// name of RocksDB's root file, so one rename both commits a conversion and disables the old store.
+// name of RocksDB's root file, so one rename both commits a migration and disables the old store.
 //
 //   magic | codec_seal(first sequence u32 | count varint | segments)
 //   segment = id u32 | salt u32 | capacity u32 | summary u32 | end u32
@@ -13,8 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define MAGIC  "lightcone log segments\n"
-#define STAGED SEGLOG_MANIFEST ".new"
+#define MAGIC "lightcone log segments\n"
 
 enum { MAGIC_SIZE = sizeof(MAGIC) - 1, VERSION = 1, ITEM_SIZE = 20, FILE_SIZE_MAX = 64 << 20 };
 
@@ -55,7 +54,7 @@ enum status seglog__manifest_stage(struct seglog *self, uint32_t skip) {
     struct buf bytes;
     buf_init(&bytes, FILE_SIZE_MAX);
     enum status st = encode(self, skip, &bytes);
-    if (st == STATUS_OK) { st = self->dir->create(self->dir, STAGED, &file); }
+    if (st == STATUS_OK) { st = self->dir->create(self->dir, SEGLOG_MANIFEST_STAGED, &file); }
     if (st == STATUS_OK) { st = self->dir->write(self->dir, file, 0, buf_slice(&bytes)); }
     if (st == STATUS_OK && !MUTANT(MANIFEST_NOT_SYNCED)) { self->dir->sync(self->dir, file); }
     if (file >= 0) { self->dir->close(self->dir, file); }
@@ -64,7 +63,7 @@ enum status seglog__manifest_stage(struct seglog *self, uint32_t skip) {
 }
 
 enum status seglog__manifest_commit(struct seglog *self) {
-    const enum status st = self->dir->rename(self->dir, STAGED, SEGLOG_MANIFEST);
+    const enum status st = self->dir->rename(self->dir, SEGLOG_MANIFEST_STAGED, SEGLOG_MANIFEST);
     if (st == STATUS_OK && !MUTANT(RENAME_NOT_SYNCED)) { self->dir->sync_names(self->dir); }
     return st;
 }

@@ -263,6 +263,9 @@ static enum status load_segments(struct recovery *self) {
     struct seglog_segment *segments = NULL;
     uint32_t count = 0;
     enum status st = seglog__manifest_read(self->log, &segments, &count);
+    if (st == STATUS_NOT_FOUND) {
+        return err_set(self->err, STATUS_CORRUPT, SEGLOG_MANIFEST " is missing");
+    }
     if (st != STATUS_OK) { return err_set(self->err, st, SEGLOG_MANIFEST ": %s", status_text(st)); }
     for (uint32_t i = 0; st == STATUS_OK && i < count; i++) {
         st = load_segment(self, &segments[i]);
@@ -333,16 +336,13 @@ static enum status repair_tail(struct recovery *self) {
 enum status seglog__recover(struct seglog *self, struct err *err) {
     struct err problem = {STATUS_IO, "cannot list the directory"};
     struct recovery recovery = {.log = self, .err = &problem};
-    enum status st = STATUS_OK;
-    if (self->legacy == NULL) {
-        buf_init(&recovery.image, SEGLOG_BUF_SIZE_MAX);
-        buf_init(&recovery.unreadable, SEGLOG_BUF_SIZE_MAX);
-        st = load_segments(&recovery);
-        if (st == STATUS_OK) { st = self->dir->list(self->dir, check_unlisted, &recovery); }
-        if (st == STATUS_OK) { st = repair_tail(&recovery); }
-        buf_deinit(&recovery.image);
-        buf_deinit(&recovery.unreadable);
-    }
+    buf_init(&recovery.image, SEGLOG_BUF_SIZE_MAX);
+    buf_init(&recovery.unreadable, SEGLOG_BUF_SIZE_MAX);
+    enum status st = load_segments(&recovery);
+    if (st == STATUS_OK) { st = self->dir->list(self->dir, check_unlisted, &recovery); }
+    if (st == STATUS_OK) { st = repair_tail(&recovery); }
+    buf_deinit(&recovery.image);
+    buf_deinit(&recovery.unreadable);
     if (st == STATUS_OK) { st = self->dir->list(self->dir, remove_unlisted, self); }
     return st == STATUS_OK ? st : err_set(err, st, "%s", problem.message);
 }

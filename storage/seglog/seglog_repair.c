@@ -64,7 +64,7 @@ enum status seglog__report_record(struct seglog *self, struct seglog_key key,
 // --- Protecting the active segment ---
 
 static bool can_append(const struct seglog *self) {
-    return self->legacy == NULL && !self->is_space_low && self->free_size > 0;
+    return !self->is_space_low && self->free_size > 0;
 }
 
 static bool needs_seal(const struct seglog *self) {
@@ -130,7 +130,7 @@ bool seglog__is_interim_summary(const struct seglog_group *group) {
 
 void seglog_request_summary(struct seglog *self) {
     seglog__lock(self);
-    self->wants_summary = self->writes_copies;
+    self->wants_summary = true;
     seglog__unlock_changed(self);
 }
 
@@ -144,14 +144,10 @@ enum status seglog__protect(struct seglog *self) {
 
 // --- Copies of metadata ---
 
-void seglog_enable_copies(struct seglog *self) {
-    self->writes_copies = true;
-}
-
 void seglog__copies_encode(struct seglog *self, uint32_t first, struct buf *out) {
     buf_init(out, SEGLOG_BUF_SIZE_MAX);
     struct codec_writer w = codec_rewrite(out);
-    for (struct seglog_key key = {0}; self->writes_copies; key.kind++, key.index = 0) {
+    for (struct seglog_key key = {0};; key.kind++, key.index = 0) {
         const struct seglog_slot *slot = seglog_index_seek(&self->index, &key, UINT32_MAX);
         if (slot == NULL) { break; }
         if (seglog_key_is_entry(key) || slot->offset / SEGLOG_PAYLOAD_SIZE < first ||

@@ -61,7 +61,7 @@ static uint32_t find_retired(const struct seglog *self, bool reusable) {
         if (seglog__is_being_read(self, segment->id)) { continue; }
         const bool fits = segment->capacity == capacity && segment->end <= 2 * capacity;
         const bool condemned = segment->id <= self->purge_id;
-        if ((self->legacy == NULL && fits && !condemned && i < count_max) == reusable) { return i; }
+        if ((fits && !condemned && i < count_max) == reusable) { return i; }
     }
     return self->retired_count;
 }
@@ -172,8 +172,7 @@ static bool wants_spare(const struct seglog *self) {
 }
 
 bool seglog__has_file_work(const struct seglog *self) {
-    return self->has_legacy_files || wants_spare(self) ||
-           find_retired(self, false) < self->retired_count;
+    return wants_spare(self) || find_retired(self, false) < self->retired_count;
 }
 
 void seglog_prepare(struct seglog *self) {
@@ -181,11 +180,8 @@ void seglog_prepare(struct seglog *self) {
     seglog__lock(self);
     const bool deletes = take_retired(self, false, &unused);
     const bool formats = wants_spare(self);
-    const bool cleans = self->has_legacy_files;
-    self->has_legacy_files = false;
     seglog__unlock_changed(self);
     if (deletes) { delete_file(self, &unused); }
-    if (cleans) { seglog__remove_legacy_files(self); }
     if (!formats) { return; }
     (void)pthread_mutex_lock(&self->spare_mu);
     // After a failure, the writer tries again when it needs the segment, and reports the error.

@@ -129,8 +129,7 @@ static enum status seal(struct seglog *self) {
         if (segment->summary == 0) { st = write_summary(self); }
         if (st == STATUS_OK) { st = seglog__start_segment(self); }
     }
-    // During conversion, the manifest's name still belongs to RocksDB.
-    if (st != STATUS_OK || (self->legacy != NULL && !MUTANT(PARTIAL_COPY_COMMITTED))) { return st; }
+    if (st != STATUS_OK || self->is_uncommitted) { return st; }
     st = seglog__manifest_stage(self, 0);
     return st == STATUS_OK ? seglog__manifest_commit(self) : st;
 }
@@ -158,7 +157,7 @@ enum status seglog__append(struct seglog *self, const struct seglog_batch *batch
     ASSERT_IF(self->unfinished != NULL, self->unfinished == batch);
     enum status st = self->is_sealing ? STATUS_OK : append_group(self, batch, sync);
     if (st == STATUS_OK && self->is_sealing) { st = seal(self); }
-    const bool resumes = st == STATUS_NO_SPACE && self->legacy == NULL;  // a conversion starts over
+    const bool resumes = st == STATUS_NO_SPACE;
     self->unfinished = resumes ? batch : NULL;
     self->is_sealing = self->is_sealing && resumes;
     return st;

@@ -188,11 +188,9 @@ class StartTest(unittest.TestCase):
 class StoreTest(unittest.TestCase):
     """A node whose stores were harmed says so; it never goes on with less than it had."""
 
-    SETTINGS = ""
-
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(1, cls.SETTINGS)
+        cls.cluster = Cluster(1)
         cls.cluster.__enter__()
         cls.addClassCleanup(cls.cluster.__exit__, None, None, None)
         cls.node = cls.cluster.nodes[0]
@@ -251,17 +249,14 @@ class StoreTest(unittest.TestCase):
                 self.setUp()
 
     def test_a_flipped_byte_in_the_log_is_no_silent_loss(self):
-        wal = [item for item in self.files("log", r"\d+\.(log|seg)") if b"-key" in item.read_bytes()]
+        wal = [item for item in self.files("log", r"\d+\.seg") if b"-key" in item.read_bytes()]
         self.assertTrue(wal, "the log has a write-ahead file")
         good = wal[-1].read_bytes()
         for part in (0.2, 0.5, 0.8):
             at = int(good.rindex(b"-key") * part)
             with self.subTest(part=part):
                 wal[-1].write_bytes(good[:at] + bytes([good[at] ^ 1]) + good[at + 1:])
-                if wal[-1].suffix == ".seg":
-                    self.whole()  # after a clean stop, every record has a second copy
-                else:
-                    self.refused("log")
+                self.whole()  # after a clean stop, every record has a second copy
                 self.setUp()
 
     def test_a_missing_table_is_refused(self):
@@ -287,12 +282,6 @@ class StoreTest(unittest.TestCase):
                 shutil.rmtree(self.node.data / store)
                 self.refused(store)
                 self.setUp()
-
-
-class RocksdbLogTest(StoreTest):
-    """The same faults below cluster version 11, where the log is a RocksDB store."""
-
-    SETTINGS = "dev_max_cluster_version: 10"
 
 
 class DevTest(unittest.TestCase):

@@ -27,6 +27,7 @@ lightcone_cc_library(
         "//api/etcd/core:schema",
         "//api/node:config",
         "//api/node:identity",
+        "//api/node/migrate",
         "//api/node:join",
         "//api/node:node_mark",
         "//api/proto:lightcone",

@@ -72,9 +72,6 @@ static bool reopen(struct sim_log *sim) {
 static void run_segments(struct slice in) {
     struct sim_log sim;
     sim_log_init(&sim, sim_engine_create(&(struct sim_engine_options){0}), SEGMENT_SIZE);
-    seglog_convert(sim.log);
-    const enum status st = seglog_maintain(sim.log);
-    ASSERT(st == STATUS_OK);
     for (uint32_t i = 1; i <= GROUPS; i++) {
         write_group(seglog_engine(sim.log), (uint8_t)i);
     }

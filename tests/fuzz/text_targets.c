@@ -4,6 +4,7 @@
 #include "api/cli/shell/statement.h"
 #include "api/node/config.h"
 #include "api/node/identity.h"
+#include "api/node/migrate/migrate.h"
 #include "api/node/node_mark.h"
 #include "api/toolkit/base/args.h"
 #include "api/toolkit/base/moment.h"
@@ -93,7 +94,10 @@ static void run_files(struct slice in) {
     struct node_mark mark;
     struct err err = {0};
     if (node_mark_open(&mark, directory, &err) == STATUS_OK) { node_mark_close(&mark); }
+    struct migrate_plan plan;
+    const bool is_migrated = migrate_directory(directory, &plan, &err) == STATUS_OK;
     if (identity_open(directory, &identity, &err) == STATUS_OK) {
+        ASSERT(is_migrated);
         (void)identity_cluster(identity, &cluster);
         identity_close(identity);
     }

@@ -194,9 +194,9 @@ static void seed_join(const struct fuzz_seeds *seeds) {
     struct codec_writer w = writer(&buf);
     join_request_encode(&w, &asker);
     fuzz_seed_buf(seeds, &buf);
+    cluster.version = cluster.founded_version = CLUSTER_VERSION_MIN;
     join_welcome_encode(&w, &cluster);
     fuzz_seed_buf(seeds, &buf);
-    cluster.version = cluster.founded_version = CLUSTER_VERSION_MIN;
     cluster.rebuild = (struct catalog_rebuild){
         1, CATALOG_REBUILD_NODE_LEAP,
         .recovery = {{1}, 1, .epoch = SHARD_RECOVERY_LEAP, .reason = "fire"}};

@@ -40,6 +40,7 @@ PROGRAMS = [
     "//tests/sim:strict_test",
     "//tests/sim:tombstones_test",
     "//tests/sim:topic_deletion_test",
+    "//tests/unit/api/node:migrate_log_test",
     "//tests/unit/controlplane/node:node_load_test",
     "//tests/unit/controlplane/node:node_split_test",
     "//tests/unit/controlplane/catalog:catalog_machine_test",

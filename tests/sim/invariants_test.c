@@ -71,11 +71,6 @@ TEST(test_a_damaged_write_buffer_is_detected) {
 TEST(test_a_damaged_log_is_detected) {
     struct sim_log sim = {0};
     sim_log_init(&sim, sim_engine_create(&(struct sim_engine_options){.deferred = true}), 8192);
-    seglog_convert(sim.log);
-    while (!seglog_is_converted(sim.log)) {
-        seglog_prepare(sim.log);
-        assert_int_equal(seglog_maintain(sim.log), STATUS_OK);
-    }
     write_record(&sim.engine, ENGINE_LOG, true);
     DETECTS(seglog_violation(sim.log), sim.log->first_sequence, 9);
     DETECTS(seglog_violation(sim.log), sim.log->segments[0].end, 1);

@@ -34,13 +34,11 @@ void sim_log_disk_write(struct sim_node *node, struct raftlog_group *group) {
     if (node->segments != NULL) {
         sim_dir_set_full(node->segments->dir, full);
         struct seglog *log = node->segments->log;
-        seglog_convert(log);
-        seglog_enable_copies(log);
         if (prng_chance(&node->prng, 1, 8)) { seglog_request_summary(log); }
         if (runs_step(node, seglog_wants_prepare(log))) { seglog_prepare(log); }
         const enum status st =
             runs_step(node, seglog_wants_maintain(log)) ? seglog_maintain(log) : STATUS_OK;
-        if (st != STATUS_OK && (st != STATUS_NO_SPACE || seglog_is_converted(log))) {
+        if (st != STATUS_OK) {
             sim_fail(node->world, "node %u cannot maintain its log", node->id.v);
         }
     }

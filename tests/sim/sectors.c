@@ -21,7 +21,7 @@ struct records {
 };
 
 static bool has_segments(const struct sim_node *node) {
-    return node->segments != NULL && seglog_is_converted(node->segments->log);
+    return node->segments != NULL;
 }
 
 static uint64_t checkpoint_index(struct slice record) {

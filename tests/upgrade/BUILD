@@ -26,6 +26,14 @@ cc_binary(
     visibility = ["//tests/cluster:__subpackages__"],
 )
 
+cc_binary(
+    name = "step_shim.so",
+    testonly = True,
+    srcs = ["step_shim.c"],
+    copts = COPTS,
+    linkshared = True,
+)
+
 VERSIONS = [
     "versions.py",
     ":former_files",
@@ -44,16 +52,29 @@ cluster_test(
 )
 
 cluster_test(
+    name = "migrate_test",
+    data = ARCHIVES + [
+        "crashed.py",
+        ":step_shim.so",
+    ],
+    slow = [
+        "InterruptionTest.test_a_full_disk_from_each_step",
+        "WaitingTest.test_a_late_node_ends_the_wait",
+        "WaitingTest.test_the_only_survivor_of_the_first_release_is_recovered",
+        "WaitingTest.test_the_only_survivor_of_release_0_4_is_recovered",
+    ],
+)
+
+cluster_test(
     name = "crashed_test",
     data = ARCHIVES + ["crashed.py"],
     shard_count = 5,
     tags = ["full"],
 )
 
-[cluster_test(
-    name = "package_%s_test" % commit,
+cluster_test(
+    name = "package_test",
     src = "package_upgrade.py",
-    args = [commit],
     data = VERSIONS + [
         "stored.py",
         "units.py",
@@ -69,12 +90,7 @@ cluster_test(
         "full",
         "qualify",
     ],
-) for commit in [
-    "1cc20c6",
-    "db2454d",
-    "74287c2",
-    "ae4b5e5",
-]]
+)
 
 cluster_test(
     name = "capped_test",
@@ -85,12 +101,9 @@ cluster_test(
 
 cluster_test(
     name = "upgrade_test",
-    args = [
-        "UpgradeTest",
-        "UnreleasedTest",
-    ],
+    args = ["UpgradeTest"],
     data = VERSIONS + ["//tests/bench:load"],
-    shard_count = 6,
+    shard_count = 4,
     tags = ["full"],
 )
 
@@ -135,13 +148,7 @@ cluster_test(
 )
 
 cluster_test(
-    name = "home_clients_test",
-    data = VERSIONS,
-    tags = ["full"],
-)
-
-cluster_test(
-    name = "modes_test",
+    name = "home_backup_test",
     data = VERSIONS,
     tags = ["full"],
 )
@@ -152,12 +159,6 @@ cluster_test(
         "//tests/cluster/backup:backup_catalog_test.py",
         "//tests/cluster/backup:replace_test.py",
     ],
-    tags = ["full"],
-)
-
-cluster_test(
-    name = "released_bundle_test",
-    data = VERSIONS,
     tags = ["full"],
 )
 

@@ -9,7 +9,7 @@ from cluster import LIGHTCONE, TOLERATE_SLOW_DISK, wait
 from crashed import DEADLINE, Commit, check_data, check_outcomes, check_recovered, check_replicas_agree, wait_until_served
 from stored import TIMEOUT, admin, archive_of, cluster_at, command, unpack, wait_until_open
 from stubs import pb
-from versions import LATEST, RELEASES
+from versions import LATEST, OLDEST, RELEASES, migrate
 
 
 class Cases:
@@ -21,6 +21,8 @@ class Cases:
         expected = unpack(archive_of(self.release, "crashed"), self.cluster)
         self.commits, self.isolated_id = [Commit(*it) for it in expected["commits"]], expected["isolated"]
         self.nodes = self.cluster.nodes
+        for node in self.nodes:
+            migrate(node)
 
     def start(self, nodes):
         for node in nodes:
@@ -44,7 +46,7 @@ class Cases:
     def test_the_cluster_recovers_and_then_upgrades(self):
         self.start(self.nodes)
         check_recovered(self.nodes, self.commits)
-        self.check(self.nodes, self.release.version)
+        self.check(self.nodes, OLDEST)
         check_replicas_agree(self.cluster)
         command(LIGHTCONE, self.nodes[0], "cluster upgrade")
         self.check(self.nodes, LATEST)
@@ -58,10 +60,13 @@ class Cases:
     def test_the_isolated_node_returns_after_the_upgrade(self):
         def is_upgraded():
             with contextlib.suppress(grpc.RpcError):
-                admin(self.nodes[0], "ClusterUpgrade", without=[self.isolated_id])
-            return all(admin(node, "ClusterStatus").cluster_version == LATEST for node in self.nodes[:2])
-        self.start(self.nodes[:2])
+                admin(self.nodes[0], "ClusterUpgrade", without=[self.isolated_id])  # The first call ends the migration.
+                return all(admin(node, "ClusterStatus").cluster_version == LATEST for node in self.nodes[:2])
+            return False
+        for node in self.nodes[:2]:
+            node.start()
         wait(is_upgraded, DEADLINE, "the upgrade")
+        wait_until_open(self.cluster)
         check_recovered(self.nodes[:2], self.commits)
         self.check(self.nodes[:2], LATEST)
         self.start(self.nodes[2:])

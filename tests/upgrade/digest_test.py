@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A replica that catches up reaches the same state as one of release 0.4 that applied the log as it came."""
+"""A replica that catches up reaches the same state as one of the last release that applied the log as it came."""
 import subprocess
 
 from cluster import Cluster, wait
 from merge_case import MergeCase
 from resharding import DEADLINE
 from topic_case import emit
-from versions import FORMER
+from versions import RELEASES
 
 import lightcone
 
@@ -15,7 +15,7 @@ class DigestTest(MergeCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster()
-        cls.cluster.nodes[0].program = FORMER[12].daemon()
+        cls.cluster.nodes[0].program = RELEASES[-1].daemon()
         cls.enterClassContext(cls.cluster).found()
 
     def test_retried_messages_are_consumed_during_a_backup(self):

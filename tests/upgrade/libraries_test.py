@@ -17,7 +17,7 @@ from log_lines import lines
 from resharding import DEADLINE, flush, shard_at, split_at
 from secure import SecureCluster
 from stubs import pb
-from versions import FORMER
+from versions import RELEASES
 
 FAULTS = re.compile(r"event=(?:store\.|replica\.digest\.|apply\.contradiction|daemon\.unprotected hook=rocksdb).*")
 ROWS = 1500  # per node; a replica of more than 1,000 is removed with a range deletion
@@ -48,15 +48,12 @@ class LibrariesTest(unittest.TestCase):
     def test_two_builds(self) -> None:
         self.mix(LIGHTCONED)
 
-    def test_two_builds_with_the_raft_log_in_rocksdb(self) -> None:
-        self.mix(LIGHTCONED, "dev_max_cluster_version: 10")
+    def test_the_last_release_and_the_other_build(self) -> None:
+        self.mix(RELEASES[-1].daemon())
 
-    def test_release_0_4_and_the_other_build(self) -> None:
-        self.mix(FORMER[12].daemon())
-
-    def mix(self, program: str, setting: str = "") -> None:
+    def mix(self, program: str) -> None:
         programs = [program, str(self.other / "lightconed")]
-        self.cluster = cluster = SecureCluster(3, extra=f"  write_buffer_mb: 1\n{TOLERATE_SLOW_DISK}\n{setting}")
+        self.cluster = cluster = SecureCluster(3, extra=f"  write_buffer_mb: 1\n{TOLERATE_SLOW_DISK}")
         for node in cluster.nodes:
             node.program = programs[node.number % 2]
         self.enterContext(mock.patch.dict(os.environ, LIGHTCONE_CERTS=str(cluster.root)))

@@ -1,15 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Merges shards that release 0.2 has written, while its CLI keeps running."""
+"""Merges shards that were written at cluster version 10, while the last release's CLI keeps running."""
 import json
 import subprocess
 
-from cluster import LIGHTCONED, Cluster, wait
+from cluster import Cluster, wait
 from merge_case import KEYS, MergeCase
 from resharding import DEADLINE
 from topic_case import put
-from versions import FORMER
-
-RELEASE = FORMER[10]
+from versions import FORMER, RELEASES, stop_and_migrate
 
 
 class MergeTest(MergeCase):
@@ -17,21 +15,15 @@ class MergeTest(MergeCase):
     def setUpClass(cls) -> None:
         cls.cluster = Cluster()
         for node in cls.cluster.nodes:
-            node.program = RELEASE.daemon()
+            node.program = FORMER[10].daemon()
         cls.enterClassContext(cls.cluster).found()
 
-    def test_merges_begin_with_the_upgrade(self) -> None:
+    def test_old_shards_merge_after_the_migration(self) -> None:
         self.split(b"t")
         first = self.commit(put(b"z"), put(b"q"), txn_id=b"x" * 16).timestamp
-        for node in self.cluster.nodes:
-            node.stop()
-            node.program = LIGHTCONED
-            node.start()
-            self.cluster.wait_until_whole(DEADLINE)
-        self.refused("cluster upgrade", "shard", "merge", self.shard(b"a").id)
-        wait(lambda: self.cli("cluster", "upgrade", check=False).returncode == 0, DEADLINE, "the upgrade")
+        stop_and_migrate(self.cluster)
 
-        old = [RELEASE.built("lightcone"), "--address", self.cluster.addresses]
+        old = [RELEASES[-1].built("lightcone"), "--address", self.cluster.addresses]
         importer = self.spawn(*old, "kv", "import", self.name, "-", stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
         for boundary in (b"t", b"h", b"p", b""):
             rows = {key + boundary: b"old" for key in KEYS}

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The outcomes of shards that release 0.4 has split and merged survive the upgrade to receipts."""
-from cluster import LIGHTCONED, Cluster, wait
+"""The outcomes of shards that were split and merged at cluster version 12 survive the migration to receipts."""
+from cluster import Cluster, wait
 from merge_case import MergeCase
 from resharding import DEADLINE
 from topic_case import put
-from versions import FORMER
+from versions import FORMER, stop_and_migrate
 
 import lightcone
 
@@ -40,14 +40,9 @@ class OutcomesTest(MergeCase):
     def test_retries_get_their_outcomes_at_every_stage(self):
         self.outcomes = {}
         self.commit_and_reshard()
-        for node in self.cluster.nodes:
-            node.stop()
-            node.program = LIGHTCONED
-            node.start()
-            self.cluster.wait_until_whole(DEADLINE)
-            if node is self.cluster.nodes[1]:
-                self.commit_and_reshard()
-                self.check_replicas_agree()
+        stop_and_migrate(self.cluster)
+        self.commit_and_reshard()
+        self.check_replicas_agree()
         self.check_outcomes()
         wait(lambda: self.cli("cluster", "upgrade", check=False).returncode == 0, DEADLINE, "the upgrade")
         self.commit_and_reshard()

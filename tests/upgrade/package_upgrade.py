@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows docs/how-to/upgrade.md from a release's Debian package to today's, under the load and the checkers of tests/chaos.
+"""Follows docs/how-to/upgrade.md from the last release's Debian package to today's, under the load and the checkers of tests/chaos.
 
-usage: tests/harness/run tests/upgrade/package_upgrade.py COMMIT [SEED]
+usage: tests/harness/run tests/upgrade/package_upgrade.py [SEED]
 """
 import contextlib
-import math
 import os
 import pathlib
 import random
@@ -15,7 +14,7 @@ sys.path += [str(pathlib.Path(__file__).resolve().parents[1] / name) for name in
 import all_features as features  # noqa: E402
 import all_run  # noqa: E402
 import packages  # noqa: E402
-from all_workload import DEADLINE, GROUPS, KEYSPACE, Feature, Workload  # noqa: E402
+from all_workload import DEADLINE, GROUPS, KEYSPACE, Workload  # noqa: E402
 from cluster import wait  # noqa: E402
 from network import move_thread  # noqa: E402
 from programs import documented, run  # noqa: E402
@@ -23,21 +22,6 @@ from root import Root  # noqa: E402
 from stored import admin  # noqa: E402
 from units import Unit, Units  # noqa: E402
 from versions import LATEST, RELEASES, Former  # noqa: E402
-
-# The cluster version from which a feature runs. Leaders of release 0.2 mishandle bounds, as the page warns.
-SINCE: dict[type[Feature], int] = {
-    features.Counters: 11, features.Replays: 11, features.PartialReads: 11, features.ReadReplicas: 11, features.Merges: 11,
-    features.PointsInTime: 11, features.Ledgers: 11, features.Homes: 11, features.Watches: 12, features.Histories: 12}
-
-
-class EarlyWatch(features.Watches):
-    """Stays open through the upgrade, with the options that the release has. Afterward, Watches reads it all again with today's."""
-    goals = ("early watch batches",)
-
-    def __init__(self, load: Workload) -> None:
-        super().__init__(load)
-        load.history.writers_since = math.inf
-        self.expirations = admin(load.cluster.nodes[0], "ClusterStatus").cluster_version >= 11
 
 
 class Upgrade:
@@ -107,30 +91,21 @@ class Upgrade:
         for version in self.release.version, LATEST:
             self.roll(load, version, chance.sample(units, len(units)))
         self.finalize(load)
-        late = load.add(kind for kind in features.ALL if SINCE.get(kind, 0) > self.release.version)
-        for feature in late:
-            if isinstance(feature, features.Watches):
-                feature.resolved = min(load.recorder.timestamps) - 1  # Garbage collection has passed timestamp 1.
-        load.cleanups.enter_context(load.clients(draining=True, among=late))
-        with load.clients(draining=False, among=late):
-            self.exercise(load)
 
     def run(self, seed: int) -> list[str]:
         self.cluster.found(deadline=DEADLINE).create(KEYSPACE, shards=0, splits=GROUPS[2::2])
-        kinds = [*(kind for kind in features.ALL if SINCE.get(kind, 0) <= self.release.version), EarlyWatch]
-        return all_run.drive(self.cluster, seed, kinds, self.attack, os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR", "/tmp"))
+        return all_run.drive(self.cluster, seed, features.ALL, self.attack, os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR", "/tmp"))
 
 
 def main() -> bool:
-    releases = {release.commit: release for release in RELEASES[1:]}
-    if len(sys.argv) not in (2, 3) or sys.argv[1] not in releases:
-        sys.exit(f"{__doc__}COMMIT is one of {', '.join(releases)}.")
+    if len(sys.argv) > 2:
+        sys.exit(__doc__)
     if packages.OBSTACLE:
         sys.exit(packages.OBSTACLE)
-    seed = int(sys.argv[2]) if len(sys.argv) > 2 else random.getrandbits(24)
+    seed = int(sys.argv[1]) if len(sys.argv) > 1 else random.getrandbits(24)
     print(f"seed {seed}", flush=True)
     with contextlib.closing(Root()) as root:
-        failures = Upgrade(root, releases[sys.argv[1]]).run(seed)
+        failures = Upgrade(root, RELEASES[-1]).run(seed)
     print(*(text[:1500] for text in failures), "0 passed, 1 failed" if failures else "1 passed, 0 failed", sep="\n")
     return bool(failures)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Today's binary opens the data directories and backups that the binary of each format version wrote (generate_data.py)."""
+"""Today's binary migrates and opens the data directories and backups that the binary of each format version wrote (generate_data.py)."""
 import contextlib
 import unittest
 
@@ -8,7 +8,7 @@ from cluster import LIGHTCONE, Cluster, get, wait
 from stored import (DAY_MS, HOMES, RUN_JOBS, TIMEOUT, admin, archive_of, changes, cluster_at, collection, command, etcd, etcd_history, feed_events,
                     messages, observe, restorable, rows, running, unpack, wait_until_open, written_at_s)
 from stubs import pb
-from versions import FORMER, LATEST, RELEASES, TABLE
+from versions import FORMER, LATEST, OLDEST, RELEASES, TABLE, migrate
 
 MINUTES_S, YEAR_S = 600, 365 * DAY_MS // 1000
 
@@ -21,6 +21,8 @@ def unversioned(found):
 def opened(former, age_s, nodes=1):
     cluster = cluster_at(former, age_s, nodes)
     expected = unpack(archive_of(former, "cluster" if nodes > 1 else ""), cluster)
+    for node in cluster.nodes:
+        migrate(node)
     with cluster:
         wait_until_open(cluster)
         yield cluster, expected
@@ -49,7 +51,7 @@ class StoredTest(unittest.TestCase):
 
     def check_upgrade(self, cluster, former, expected):
         node = cluster.nodes[0]
-        self.check(cluster, former, expected, former.version)
+        self.check(cluster, former, expected, OLDEST)
         admin(node, "ClusterUpgrade")
         self.check(cluster, former, expected, LATEST)
         for each in cluster.nodes:

@@ -2,7 +2,6 @@
 """The table in versions.txt, and the binaries that stand for each of its rows."""
 import atexit
 import functools
-import os
 import pathlib
 import shlex
 import shutil
@@ -10,9 +9,10 @@ import subprocess
 import tempfile
 from typing import NamedTuple
 
-from cluster import LIGHTCONED
+from cluster import LIGHTCONED, Cluster, Node, run_daemon
 
 HERE = pathlib.Path(__file__).resolve().parent
+OLDEST = 13  # at which today's binary runs shards
 LATEST = 14  # the format version of today's binary; the tests compare it with what a node reports
 
 
@@ -20,11 +20,6 @@ class Former(NamedTuple):
     commit: str
     version: int
     released: bool
-
-    @property
-    def is_real(self) -> bool:
-        """Whether the tests run this commit's own binaries."""
-        return self.released or os.environ.get("LIGHTCONE_HISTORY") == "1"
 
     def built(self, program: str) -> str:
         """Returns this commit's own `lightcone` or `lightconed`, and builds it if necessary."""
@@ -34,18 +29,37 @@ class Former(NamedTuple):
         return pathlib.Path(subprocess.check_output([HERE / "former", "--package", self.commit], text=True).strip(), "lightcone.deb")
 
     def daemon(self) -> str:
-        return self.built("lightconed") if self.is_real else capped(self.version)
+        """Returns the last release's lightconed, capped at this version. It can still write every earlier format."""
+        program = RELEASES[-1].built("lightconed")
+        return program if self.version == RELEASES[-1].version else capped(self.version, program)
 
 
 @functools.cache
-def capped(version: int) -> str:
-    """Returns a script that starts today's lightconed with no format version above this one."""
+def capped(version: int, program: str = LIGHTCONED) -> str:
+    """Returns a script that starts the program with no format version above this one."""
     folder = tempfile.mkdtemp(prefix="lightcone-capped-")
     atexit.register(shutil.rmtree, folder, True)
     script = pathlib.Path(folder, "lightconed")
-    script.write_text(f'#!/bin/sh\nexec {shlex.quote(LIGHTCONED)} --set dev_max_cluster_version={version} "$@"\n')
+    script.write_text(f'#!/bin/sh\nexec {shlex.quote(program)} --set dev_max_cluster_version={version} "$@"\n')
     script.chmod(0o755)
     return str(script)
+
+
+def migrate(node: Node) -> None:
+    done = run_daemon("migrate", str(node.data), timeout=120)
+    assert done.returncode == 0, done.stderr
+
+
+def stop_and_migrate(cluster: Cluster, nodes: list[Node] | None = None) -> None:
+    """Follows the upgrade guide for these nodes, or for all, and returns when today's binary serves."""
+    for node in nodes or cluster.nodes:
+        if node.alive:
+            assert node.stop() == 0
+    for node in nodes or cluster.nodes:
+        migrate(node)
+        node.program = LIGHTCONED
+        node.start()
+    cluster.wait_until_whole(120)
 
 
 _ROWS = [line.split() for line in (HERE / "versions.txt").read_text().splitlines() if not line.startswith("#")]

@@ -412,17 +412,16 @@ class SlowReaderTest(unittest.TestCase):
 
 class RefusalTest(unittest.TestCase):
     def test_a_lock_needs_ttls(self) -> None:
-        for extra, fields in (("dev_max_cluster_version: 9", {}), ("", {"everywhere": True})):
-            with Cluster(1, extra=extra) as cluster:
-                node = cluster.found().nodes[0]
-                node.admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name="t", replicas=1, **fields), timeout=30)
-                name = "t@" + node.admin.NodeList(pb.NodeListRequest(), timeout=30).nodes[0].region if fields else "t"
-                commit = pb.CommitRequest(keyspace=name, mutations=[put(KEY, b"0" * 32)])
-                wait(lambda: status_of(lambda: node.data_service.Commit(commit, timeout=30)) == "OK")
-                commit = pb.CommitRequest(keyspace=name, mutations=[pb.Mutation(put_expiring={"key": KEY, "ttl_ms": 100})])
-                errors = [call.exception() for call in (node.data_service.Commit.future(commit, timeout=30),
-                                                        node.data_service.Acquire.future(acquisition(name, wait_ms=600000), timeout=600))]
-                self.assertEqual(detail(errors[0]), detail(errors[1]))
+        with Cluster(1) as cluster:
+            node = cluster.found().nodes[0]
+            node.admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name="t", replicas=1, everywhere=True), timeout=30)
+            name = "t@" + node.admin.NodeList(pb.NodeListRequest(), timeout=30).nodes[0].region
+            commit = pb.CommitRequest(keyspace=name, mutations=[put(KEY, b"0" * 32)])
+            wait(lambda: status_of(lambda: node.data_service.Commit(commit, timeout=30)) == "OK")
+            commit = pb.CommitRequest(keyspace=name, mutations=[pb.Mutation(put_expiring={"key": KEY, "ttl_ms": 100})])
+            errors = [call.exception() for call in (node.data_service.Commit.future(commit, timeout=30),
+                                                    node.data_service.Acquire.future(acquisition(name, wait_ms=600000), timeout=600))]
+            self.assertEqual(detail(errors[0]), detail(errors[1]))
 
     def test_streams_follow_their_grants(self) -> None:
         cluster = self.enterContext(SecureCluster(1)).found()

@@ -55,18 +55,6 @@ class OptionTest(Case):
             self.assertIn("only for etcd keyspaces", self.cli(f"keyspace {line}", check=False))
         self.assertIn("expected manual or auto", self.cli("keyspace alter etcd --compaction 1h", check=False))
 
-    def test_an_upgrade_leaves_existing_keyspaces_alone(self):
-        self.start(extra="dev_max_cluster_version: 12")
-        self.assertIn("cluster version 13", self.cli("keyspace alter etcd --compaction manual", check=False))
-        node, = self.cluster.nodes
-        node.stop()
-        node.config.write_text(node.config.read_text().replace("dev_max_cluster_version: 12", ""))
-        node.start()
-        self.cluster.wait_until_served()
-        self.cli("cluster upgrade")
-        self.cli("keyspace create new --etcd")
-        self.assertEqual((self.is_manual(), self.is_manual("new")), (False, True))
-
     def test_a_copy_gets_the_saved_mode_and_a_replacement_the_current_one(self):
         self.start()
         for saved, current in (("manual", "auto"), ("auto", "manual")):

@@ -117,12 +117,11 @@ class ConfigTest(unittest.TestCase):
         self.cluster.wait_until_whole()
 
     def test_the_memory_limit_reaches_the_stores(self):
-        self.edit("limits:", "dev_max_cluster_version: 10\nlimits:\n  memory_mb: 256")  # both stores are RocksDB
+        self.edit("limits:", "limits:\n  memory_mb: 256")
         self.enterContext(self.cluster)
         line(self.node, "daemon.memory", limit_mb=256, cache_mb=16, write_buffer_mb=8)
         line(self.node, "daemon.memory_low", minimum_mb=512)
-        for store in "data", "log":
-            self.assertIn(f" write_buffer_size={8 << 20}\n", max((self.node.data / store).glob("OPTIONS-*[0-9]")).read_text())
+        self.assertIn(f" write_buffer_size={8 << 20}\n", max((self.node.data / "data").glob("OPTIONS-*[0-9]")).read_text())
 
     def test_options_of_dev_are_not_ignored_silently(self):
         self.node.command = ["sh", "-c", 'exec "$@" --rpc 127.0.0.1:0', "sh"]

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Raft log's segment files on real nodes: conversion under SIGKILL, corruption and loss."""
+"""The Raft log's segment files on real nodes: corruption and loss."""
 import os
 import pathlib
 import unittest
 
-from cluster import Cluster, Node, cli, get, put, run_daemon, wait
+from cluster import Cluster, Node, get, put, run_daemon, wait
 
 
 def segments(node: Node) -> list[pathlib.Path]:
@@ -28,9 +28,9 @@ class LogSegmentsTest(unittest.TestCase):
     def assert_rows(self, node: Node, rows: dict[bytes, bytes]) -> None:
         self.assertEqual([key for key, value in rows.items() if get(node, "t", key) != value], [])
 
-    def start_untruncated(self, settings: str = "") -> Cluster:
+    def start_untruncated(self) -> Cluster:
         """Starts a cluster whose third node is down, so that the others keep their logs."""
-        cluster: Cluster = self.enterContext(Cluster(3, settings))
+        cluster: Cluster = self.enterContext(Cluster(3))
         cluster.found().create("t", shards=1)
         cluster.nodes[2].stop()
         return cluster
@@ -61,31 +61,6 @@ class LogSegmentsTest(unittest.TestCase):
         first.stop()
         rows |= fill(second, 1, 10)  # the quorum needs the repaired replica
         self.assert_rows(second, rows)
-
-    def test_a_conversion_survives_a_kill(self) -> None:
-        cap = "dev_max_cluster_version: 10"
-        cluster = self.start_untruncated(cap)
-        first, second, third = cluster.nodes
-        absent = next(number for number, node in cluster.node_ids().items() if node is third)
-        rows = fill(first, 40, 500000)
-        for node in cluster.nodes:
-            node.config.write_text(node.config.read_text().replace(cap, ""))
-        for node in first, second:
-            node.stop()
-            node.start()
-        wait(lambda: cli("cluster", "upgrade", "--without", str(absent), address=first.rpc, check=False).returncode == 0, 60, "the upgrade")
-        for node in second, first:
-            wait(lambda node=node: segments(node), 30, "the start of the conversion")
-            node.kill()
-        first.start()
-        second.start()
-        wait(lambda: not any((node.data / "log/IDENTITY").exists() for node in (first, second)), 60, "the removal of the old logs")
-        third.start()
-        cluster.wait_until_whole()
-        first.stop()
-        rows |= fill(third, 1, 10)
-        self.assert_rows(third, rows)
-        self.assertNotIn("replica.snapshot.installed", third.log_text(), "it catches up from a converted log")
 
 
 if __name__ == "__main__":

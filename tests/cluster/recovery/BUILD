@@ -11,13 +11,12 @@ cluster_suite(
         "disaster_test": [
             "DeletedKeyspaceTest",
             "DonorTest",
-            "FormerVersionTest",
+            "MissedSplitTest",
             "RemnantTest",
             "SecondDisasterTest",
             "TwoRegionsTest",
         ],
         "rebuild_test": [
-            "RebuildTest.test_a_cluster_of_the_first_version_is_upgraded",
             "RebuildTest.test_a_former_peer_at_the_address_of_a_new_node",
             "RebuildTest.test_the_reported_time_outlasts_the_retention_period",
             "RebuildTest.test_users_a_kill_after_the_commit_point_and_a_second_recovery",

@@ -212,10 +212,9 @@ class RescueTest(DisasterCase):
         wait(lambda: total(cluster.nodes, 'read_jobs_total{rank="long"}') >= pages, what="a job for each page")
 
 
-class FormerVersionTest(DisasterCase):
-    def test_several_survivors_of_a_cluster_that_was_not_upgraded(self):
-        cap = "dev_max_cluster_version: 11"
-        cluster = self.enterContext(Cluster(4, extra=cap)).found()
+class MissedSplitTest(DisasterCase):
+    def test_several_survivors_of_which_one_missed_a_split(self):
+        cluster = self.enterContext(Cluster(4)).found()
         node = cluster.node_ids()
         self.via = node[1]
         self.command("cluster settings balance=off disks.low_percent=0 disks.full_percent=0")
@@ -233,12 +232,11 @@ class FormerVersionTest(DisasterCase):
         for number in (2, 3):
             node[number].kill()
         for number in (1, 4):
-            node[number].config.write_text(node[number].config.read_text().replace(cap, ""))
             node[number].start()
         self.via = node[4]
         recover = "cluster unsafe-recover --gone 2,3"
         plan = self.plan(recover)
-        self.assertEqual((plan["upgrades_to"], self.states(plan["keyspaces"][0])), (12, [("", None, "recovered")]))
+        self.assertEqual(self.states(plan["keyspaces"][0]), [("", None, "recovered")])
         self.command(f"{recover} --confirm {plan['token']} --force --reason fire")
         self.assertEqual(self.rows("kv export t", node[1]), kept)
         self.command("kv put t z new", node[1])

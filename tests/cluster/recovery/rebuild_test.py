@@ -207,23 +207,3 @@ class RebuildTest(unittest.TestCase):
         self.assertEqual(first.process.poll(), None)
         self.survivor = first
         self.expect_row()
-
-    def test_a_cluster_of_the_last_release_is_upgraded(self):
-        self.check_upgrade(10)
-
-    def test_a_cluster_of_the_first_version_is_upgraded(self):
-        self.check_upgrade(1)
-
-    def check_upgrade(self, version):
-        cap = f"dev_max_cluster_version: {version}"
-        self.begin(Cluster(3, extra=cap))
-        self.lose_others()
-        wait(lambda: "without dev_max_cluster_version" in self.command("cluster unsafe-recover --gone 2,3", check=False).stderr)
-        self.survivor.config.write_text(self.survivor.config.read_text().replace(cap, ""))
-        self.restart()
-        self.assertEqual(self.plan()["upgrades_to"], 12)
-        self.recover()
-        self.replicate()
-        self.survivor = self.cluster.nodes[-1]
-        self.assertEqual(self.survivor.admin.ClusterStatus(pb.ClusterStatusRequest(), timeout=10).cluster_version, 12)
-        self.expect_row()

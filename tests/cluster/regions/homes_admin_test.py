@@ -624,15 +624,6 @@ class OpeningTest(HomesCase):
             get(self.node(2), self.name, b"key")
 
 
-class VersionTest(HomesCase):
-    def test_an_older_cluster_creates_nothing(self) -> None:
-        self.cluster = self.enterContext(Cluster(1, extra="dev_max_cluster_version: 10")).found()
-        self.refused("keyspace create NAME --everywhere", "cluster version 11.*cluster upgrade")
-        with self.assertRaisesRegex(grpc.RpcError, "active-active keyspace requires cluster version 11"):
-            self.node(1).admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name=self.name, everywhere=True), timeout=30)
-        self.assertEqual(self.ask("keyspace list")["keyspaces"], [])
-
-
 class GrantTest(HomesCase):
     def test_a_grant_holds_in_present_and_future_homes(self) -> None:
         cluster = self.cluster = self.enterContext(SecureCluster(3)).found()

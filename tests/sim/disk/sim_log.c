@@ -86,19 +86,17 @@ static uint32_t ops_memtable_percent(struct engine *engine) {
     return engine_memtable_percent(seglog_engine(((struct sim_log *)engine)->log));
 }
 
-enum status sim_log_open(struct sim_log *self, struct seglog_dir *dir, struct seglog **out_log) {
-    const struct seglog_options options = {
+static struct seglog_options next_options(struct sim_log *self, struct seglog_dir *dir) {
+    return (struct seglog_options){
         .dir = dir,
-        .legacy = seglog_exists(dir) ? NULL : self->legacy,
         .segment_size = self->segment_size,
         .index_size = self->segment_size,
         .random = hash64_u64(++self->opens),
     };
-    const bool legacy_intact = sim_dir_get(dir, SIM_LOG_LEGACY_FILE).size > 0 &&
-                               slice_equal(sim_dir_get(dir, "CURRENT"), SLICE_LITERAL("legacy"));
-    if (options.legacy != NULL && !legacy_intact) {
-        return err_set(&self->err, STATUS_CORRUPT, "CURRENT names no store");
-    }
+}
+
+enum status sim_log_open(struct sim_log *self, struct seglog_dir *dir, struct seglog **out_log) {
+    const struct seglog_options options = next_options(self, dir);
     return seglog_open(&options, out_log, &self->err);
 }
 
@@ -114,26 +112,24 @@ void sim_log_init(struct sim_log *self, struct engine *model, uint32_t segment_s
     *self = (struct sim_log){
         .engine = {&OPS},
         .model = model,
-        .legacy = sim_engine_create(&(struct sim_engine_options){.deferred = true}),
         .dir = sim_dir_create(),
         .segment_size = segment_size,
     };
-    sim_dir_put(self->dir, "CURRENT", SLICE_LITERAL("legacy"));
-    sim_dir_put(self->dir, SIM_LOG_LEGACY_FILE, SLICE_LITERAL("legacy"));
-    const enum status st = sim_log_open(self, self->dir, &self->log);
+    const struct seglog_options options = next_options(self, self->dir);
+    enum status st = seglog_create(&options, NULL);
+    if (st == STATUS_OK) { st = sim_log_open(self, self->dir, &self->log); }
     ASSERT(st == STATUS_OK);
+    sim_dir_settle(self->dir);
 }
 
 void sim_log_deinit(struct sim_log *self) {
     if (self->log != NULL) { engine_close(seglog_engine(self->log)); }
-    engine_close(self->legacy);
     sim_dir_destroy(self->dir);
 }
 
 void sim_log_settle(struct sim_log *self) {
     sim_dir_settle(self->dir);
     sim_engine_make_durable(self->model, sim_engine_sequence(self->model));
-    sim_engine_make_durable(self->legacy, sim_engine_sequence(self->legacy));
 }
 
 uint64_t sim_log_digest(struct engine *engine) {
@@ -176,7 +172,6 @@ static bool matches_model(struct sim_log *self) {
 }
 
 bool sim_log_crash(struct sim_log *self, struct prng *prng) {
-    (void)sim_engine_crash(self->legacy, prng);
     // Sometimes recovery crashes too.
     do {
         engine_close(seglog_engine(self->log));

@@ -9,15 +9,11 @@
 #include "storage/seglog/seglog.h"
 #include "tests/sim/disk/sim_dir.h"
 
-// Stands for the files of the RocksDB store.
-#define SIM_LOG_LEGACY_FILE "000004.log"
-
 enum { SIM_LOG_ENTRY_KEY_SIZE = 17 };
 
 struct sim_log {
     struct engine engine;  // for the Raft log and the node core
     struct engine *model;
-    struct engine *legacy;
     struct seglog_dir *dir;
     struct seglog *log;
     uint32_t segment_size;  // also the index's budget
@@ -26,7 +22,7 @@ struct sim_log {
     struct err err;
 };
 
-// Opens an empty log that is not converted yet.
+// Creates and opens an empty log.
 void sim_log_init(struct sim_log *self, struct engine *model, uint32_t segment_size);
 void sim_log_deinit(struct sim_log *self);
 // Opens `dir`, which may be a clone, as a node would.

@@ -119,8 +119,6 @@ static void test_an_epoch_is_checked_against_the_history(void **state) {
     assert_int_equal(lc_client_check_epoch(world->client, 10, &err), STATUS_OK);
     assert_int_equal(lc_client_epoch(world->client), 20);
     assert_int_equal(lc_client_check_epoch(world->client, 20, &err), STATUS_WRONG_CLUSTER);
-    rpc_epochs_set(fake_node_server(world->node), NULL);
-    assert_int_equal(lc_client_check_epoch(world->client, 30, &err), STATUS_WRONG_CLUSTER);
 }
 
 static void test_a_node_serves_an_unknown_epoch_that_began_while_it_ran(void **state) {

@@ -63,3 +63,15 @@ lightcone_cc_test(
     srcs = ["node_address_test.c"],
     deps = ["//api/node:node_address"],
 )
+
+lightcone_cc_test(
+    name = "migrate_log_test",
+    srcs = ["migrate_log_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        "//api/node/migrate:migrate_log",
+        "//dataplane/codec",
+        "//tests/sim/disk",
+        "//tests/sim/disk:sim_log",
+    ],
+)

@@ -362,7 +362,9 @@ static void test_config_addresses(void **state) {
 
 static void test_config_version_cap_needs_dev(void **state) {
     (void)state;
-    refuse("dev_max_cluster_version: 3\n",
+    refuse("dev_max_cluster_version: 12\n",
+           "node.yaml: dev_max_cluster_version: expected 0, or 13 to 14, but got 12");
+    refuse("dev_max_cluster_version: 13\n",
            "node.yaml: dev_max_cluster_version: requires dev: true");
 }
 

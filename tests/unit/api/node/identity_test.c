@@ -108,7 +108,7 @@ static bool exists(const struct fixture *f, const char *name) {
 
 static struct join_cluster make_cluster(void) {
     struct join_cluster cluster = {
-        .self = {2}, .member_count = 3, .founded_version = CLUSTER_VERSION_1, .version = 1};
+        .self = {2}, .member_count = 3, .founded_version = 1, .version = CLUSTER_VERSION_MIN};
     for (uint32_t i = 0; i < 16; i++) {
         cluster.cluster.v[i] = (uint8_t)(i * 17);
     }
@@ -192,11 +192,10 @@ static void test_identity_founded_once_and_kept(void **state) {
     identity_close(identity);
 }
 
-// Goal: the directory of a cluster at version 1 is one that the first release opens, that of a
-// newer cluster one that it refuses; and so does this program when the cluster is too new for it.
+// Goal: this program refuses the directory of a cluster that is too new for it.
 static void test_identity_says_which_programs_may_open_it(void **state) {
     struct fixture *f = *state;
-    for (uint32_t version = CLUSTER_VERSION_1; version <= CLUSTER_VERSION_MAX + 1; version++) {
+    for (uint32_t version = CLUSTER_VERSION_MIN; version <= CLUSTER_VERSION_MAX + 1; version++) {
         struct identity *identity = open_ok(f);
         struct join_cluster cluster = make_cluster();
         cluster.version = version;
@@ -204,7 +203,7 @@ static void test_identity_says_which_programs_may_open_it(void **state) {
         identity_close(identity);
         uint8_t bytes[FILE_SIZE];
         (void)read_file(f, IDENTITY_FILE, bytes);
-        assert_int_equal(bytes[0], version == CLUSTER_VERSION_1 ? 1 : 2);
+        assert_int_equal(bytes[0], 2);
         if (version > CLUSTER_VERSION_MAX) {
             char reason[64];
             (void)snprintf(reason, sizeof(reason), "upgraded to version %u", version);
@@ -213,7 +212,7 @@ static void test_identity_says_which_programs_may_open_it(void **state) {
             identity = open_ok(f);
             assert_true(identity_cluster(identity, &cluster));
             assert_int_equal(cluster.version, version);
-            assert_int_equal(cluster.founded_version, CLUSTER_VERSION_1);
+            assert_int_equal(cluster.founded_version, 1);
             identity_close(identity);
         }
         char path[PATH_SIZE];
@@ -230,24 +229,24 @@ static void test_identity_keeps_versions(void **state) {
     struct join_cluster cluster = make_cluster();
     uint8_t bytes[FILE_SIZE];
     assert_int_equal(identity_found(identity, &cluster, NULL), STATUS_OK);
-    assert_int_equal(identity_needed_version(identity), CLUSTER_VERSION_1);
-    assert_int_equal(identity_keep_versions(identity, CLUSTER_VERSION_2, CLUSTER_VERSION_1, NULL),
-                     STATUS_OK);
+    assert_int_equal(identity_needed_version(identity), CLUSTER_VERSION_MIN);
+    assert_int_equal(
+        identity_keep_versions(identity, CLUSTER_VERSION_14, CLUSTER_VERSION_MIN, NULL), STATUS_OK);
     identity_close(identity);
     (void)read_file(f, IDENTITY_FILE, bytes);
     assert_int_equal(bytes[0], 2);
     identity = open_ok(f);
-    assert_int_equal(identity_needed_version(identity), CLUSTER_VERSION_2);
+    assert_int_equal(identity_needed_version(identity), CLUSTER_VERSION_14);
     assert_true(identity_cluster(identity, &cluster));
-    assert_int_equal(cluster.version, CLUSTER_VERSION_1);
+    assert_int_equal(cluster.version, CLUSTER_VERSION_MIN);
     // Neither falls.
-    assert_int_equal(identity_keep_versions(identity, 0, CLUSTER_VERSION_2, NULL), STATUS_OK);
-    assert_int_equal(identity_keep_versions(identity, 0, CLUSTER_VERSION_1, NULL), STATUS_OK);
+    assert_int_equal(identity_keep_versions(identity, 0, CLUSTER_VERSION_14, NULL), STATUS_OK);
+    assert_int_equal(identity_keep_versions(identity, 0, CLUSTER_VERSION_MIN, NULL), STATUS_OK);
     identity_close(identity);
     identity = open_ok(f);
-    assert_int_equal(identity_needed_version(identity), CLUSTER_VERSION_2);
+    assert_int_equal(identity_needed_version(identity), CLUSTER_VERSION_14);
     assert_true(identity_cluster(identity, &cluster));
-    assert_int_equal(cluster.version, CLUSTER_VERSION_2);
+    assert_int_equal(cluster.version, CLUSTER_VERSION_14);
     identity_close(identity);
 }
 
@@ -482,27 +481,32 @@ static void seal_identity(const struct fixture *f, uint8_t version, uint8_t kind
 static void test_identity_sound_envelope_bad_content(void **state) {
     struct fixture *f = *state;
     identity_close(open_ok(f));
-    static const char good[] = "\1\0\0\0\0\0\0\0\7\0\0\0\0";  // incarnation 1, boot 7, no cluster
-    seal_identity(f, 1, 'I', slice_make(good, 13));
+    static const char good[] =
+        "\15\15\15\1\0\0\0\0\0\0\0\7\0\0\0\0\0";  // incarnation 1, boot 7, no cluster
+    seal_identity(f, 2, 'I', slice_make(good, 17));
     struct identity *identity = open_ok(f);
     assert_true(identity_incarnation(identity) == 1);
     assert_int_equal(identity_boot(identity), 8);
     identity_close(identity);
-    seal_identity(f, 3, 'I', slice_make(good, 13));
+    seal_identity(f, 3, 'I', slice_make(good, 17));
     open_fails(f, STATUS_NOT_SUPPORTED, "newer version");
-    seal_identity(f, 1, 'J', slice_make(good, 13));
+    seal_identity(f, 1, 'I', slice_make(good + 3, 13));  // only migration reads these two
     open_fails(f, STATUS_CORRUPT, "corrupt");
-    seal_identity(f, 1, 'I', slice_make(good, 12));
+    seal_identity(f, 2, 'I', SLICE_LITERAL("\14\14\14\1\0\0\0\0\0\0\0\7\0\0\0\0\0"));
     open_fails(f, STATUS_CORRUPT, "corrupt");
-    seal_identity(f, 1, 'I', slice_make(good, 14));
+    seal_identity(f, 2, 'J', slice_make(good, 17));
     open_fails(f, STATUS_CORRUPT, "corrupt");
-    seal_identity(f, 1, 'I', SLICE_LITERAL("\0\0\0\0\0\0\0\0\7\0\0\0\0"));
+    seal_identity(f, 2, 'I', slice_make(good, 16));
     open_fails(f, STATUS_CORRUPT, "corrupt");
-    seal_identity(f, 1, 'I', SLICE_LITERAL("\1\0\0\0\0\0\0\0\0\0\0\0\0"));
+    seal_identity(f, 2, 'I', slice_make(good, 18));
     open_fails(f, STATUS_CORRUPT, "corrupt");
-    seal_identity(f, 1, 'I', SLICE_LITERAL("\1\0\0\0\0\0\0\0\7\0\0\0\2"));
+    seal_identity(f, 2, 'I', SLICE_LITERAL("\15\15\15\0\0\0\0\0\0\0\0\7\0\0\0\0\0"));
     open_fails(f, STATUS_CORRUPT, "corrupt");
-    seal_identity(f, 1, 'I', SLICE_LITERAL("\1\0\0\0\0\0\0\0\xff\xff\xff\xff\0"));
+    seal_identity(f, 2, 'I', SLICE_LITERAL("\15\15\15\1\0\0\0\0\0\0\0\0\0\0\0\0\0"));
+    open_fails(f, STATUS_CORRUPT, "corrupt");
+    seal_identity(f, 2, 'I', SLICE_LITERAL("\15\15\15\1\0\0\0\0\0\0\0\7\0\0\0\2\0"));
+    open_fails(f, STATUS_CORRUPT, "corrupt");
+    seal_identity(f, 2, 'I', SLICE_LITERAL("\15\15\15\1\0\0\0\0\0\0\0\xff\xff\xff\xff\0\0"));
     open_fails(f, STATUS_FAILED_PRECONDITION, "4294967295 starts");
 }
 
@@ -534,12 +538,10 @@ static void test_identity_keeps_the_record_of_support(void **state) {
     struct fixture *f = *state;
     struct identity *identity = open_ok(f);
     struct join_cluster cluster = make_cluster();
-    cluster.version = CLUSTER_VERSION_2;
     assert_int_equal(identity_found(identity, &cluster, NULL), STATUS_OK);
     identity_close(identity);
     identity = open_ok(f);
     assert_int_equal(identity_support_ns(identity), 0);
-    assert_int_equal(identity_keep_versions(identity, 3, 3, NULL), STATUS_OK);
     static const uint64_t RECORDS[] = {1500000000, 700000000};
     for (size_t i = 0; i < 2; i++) {
         assert_int_equal(identity_keep_support(identity, RECORDS[i], NULL), STATUS_OK);
@@ -550,14 +552,14 @@ static void test_identity_keeps_the_record_of_support(void **state) {
     identity_close(identity);
 }
 
-// Goal: the order outlives a restart, and older binaries no longer open the directory.
+// Goal: the order outlives a restart.
 static void test_identity_keeps_the_order_to_rebuild(void **state) {
     struct identity *identity = open_ok(*state);
     struct join_cluster cluster = {.self = {1},
                                    .member_count = 1,
                                    .members = {{{1}, 1, "a:1"}},
                                    .founded_version = 1,
-                                   .version = 1};
+                                   .version = CLUSTER_VERSION_MIN};
     const struct catalog_rebuild order = {7, 1004, {{1}, 1, 2, .reason = "fire"}, {2, {{1}, {3}}}};
     struct err err;
     assert_int_equal(identity_found(identity, &cluster, &err), STATUS_OK);
@@ -565,8 +567,6 @@ static void test_identity_keeps_the_order_to_rebuild(void **state) {
     identity_close(identity);
     identity = open_ok(*state);
     assert_true(identity_cluster(identity, &cluster));
-    assert_int_equal(identity_check_version(identity, CLUSTER_VERSION_10, &err),
-                     STATUS_NOT_SUPPORTED);
     identity_close(identity);
     assert_int_equal(cluster.rebuild.first_new_node, 1004);
     assert_true(catalog_rebuild_is_former(&cluster.rebuild, (struct node_id){2}));

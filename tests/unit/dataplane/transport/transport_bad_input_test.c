@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What arrives from programs that are no peers, and from peers that are sick: garbage, lies about
 // lengths, silence, slow readers. Each: no crash, no leak, the reason counted, peers unharmed.
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport.h"
 #include "dataplane/transport/transport_fragment.h"
@@ -119,8 +120,11 @@ static size_t make_hello(uint8_t *out, size_t out_size, const struct transport_h
 }
 
 static struct transport_hello good_hello(void) {
-    struct transport_hello hello = {
-        .purpose = TRANSPORT_PEER, .node = {3}, .boot = 1, .incarnation = 5, .instance = 77};
+    struct transport_hello hello = {.purpose = TRANSPORT_PEER,
+                                    .node = {3},
+                                    .boot = 1,
+                                    .incarnation = 5,
+                                    .instance = transport_instance(0, CLUSTER_VERSION_MAX)};
     memset(hello.cluster.v, 7, sizeof(hello.cluster.v));
     return hello;
 }

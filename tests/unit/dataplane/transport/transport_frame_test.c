@@ -42,11 +42,11 @@ static struct slice body_of(const struct buf *buf, uint8_t type) {
 static void test_transport_hello_names_a_version(void **state) {
     (void)state;
     struct transport_hello hello = hello_make();
-    assert_int_equal(transport_hello_version(&hello), CLUSTER_VERSION_1);
+    assert_int_equal(transport_hello_version(&hello), 1);
     hello.instance = UINT64_C(0xfedcba9876543210);
-    assert_int_equal(transport_hello_version(&hello), CLUSTER_VERSION_1);
-    hello.instance = transport_instance(UINT64_C(0xfedcba9876543210), CLUSTER_VERSION_2);
-    assert_int_equal(transport_hello_version(&hello), CLUSTER_VERSION_2);
+    assert_int_equal(transport_hello_version(&hello), 1);
+    hello.instance = transport_instance(UINT64_C(0xfedcba9876543210), CLUSTER_VERSION_MIN);
+    assert_int_equal(transport_hello_version(&hello), CLUSTER_VERSION_MIN);
     assert_int_equal(hello.instance >> 32, 0xfedcba98);
 }
 
@@ -212,10 +212,10 @@ CHANGE(change_same_process, known->boot = 5; known->instance = theirs->instance)
 CHANGE(change_condemned, known->boot = 1; known->condemned = theirs->instance)
 CHANGE(change_incarnation, known->incarnation = 99)
 CHANGE(change_same_incarnation, known->incarnation = 6)
-CHANGE(change_version_min, known->version_min = CLUSTER_VERSION_2)
-CHANGE(change_both_versions, known->version_min = CLUSTER_VERSION_2;
-       theirs->instance = transport_instance(0, CLUSTER_VERSION_2))
-CHANGE(change_join_too_old, known->version_min = CLUSTER_VERSION_2;
+CHANGE(change_version_min, known->version_min = CLUSTER_VERSION_MIN)
+CHANGE(change_both_versions, known->version_min = CLUSTER_VERSION_MIN;
+       theirs->instance = transport_instance(0, CLUSTER_VERSION_MIN))
+CHANGE(change_join_too_old, known->version_min = CLUSTER_VERSION_MIN;
        theirs->purpose = TRANSPORT_JOIN; theirs->node.v = 0;
        theirs->cluster = (struct cluster_id){{0}})
 CHANGE(change_join, theirs->purpose = TRANSPORT_JOIN; theirs->node.v = 0;

@@ -252,9 +252,8 @@ static void test_transport_liveness_overtakes_a_large_message(void **state) {
     bytes_unref(large);
 }
 
-// Goal: a broken connection loses only the message in transit. The peer returns as release 0.3,
-// which needs each message in one frame.
-static void test_transport_old_peer_gets_no_fragments(void **state) {
+// Goal: a broken connection loses only the message in transit.
+static void test_transport_broken_connection_loses_one_message(void **state) {
     (void)state;
     struct mesh mesh;
     mesh_init(&mesh);
@@ -265,12 +264,10 @@ static void test_transport_old_peer_gets_no_fragments(void **state) {
     mesh_stop(&mesh, 1);
     struct transport_config config = mesh_config(&mesh, 1);
     config.identity.boot = 2;
-    config.spoken_version = CLUSTER_VERSION_11;
     mesh_start(&mesh, 1, &config);
     mesh_introduce(&mesh, 0, 1);
     mesh_run(&mesh, received_all, &(uint64_t){1});
     assert_int_equal(mesh.nodes[1].received_bytes, 1 << 20);
-    assert_int_equal(mesh_stats(&mesh, 1).frames_received, 3);  // two are handshakes
     assert_int_equal(mesh_stats(&mesh, 0).messages_lost, 1);
     mesh_deinit(&mesh);
 }
@@ -288,6 +285,23 @@ static void test_transport_eviction_spares_a_message_in_transit(void **state) {
     mesh_run(&mesh, received_all, &(uint64_t){3});
     assert_int_equal(mesh_stats(&mesh, 0).messages_dropped, 1);
     assert_int_equal(mesh.nodes[1].received_bytes, 3 * TRANSPORT_MESSAGE_SIZE_MAX - 2 - 3);
+    mesh_deinit(&mesh);
+}
+
+// Goal: a node refuses releases before 0.5, even if its cluster has never asked it to.
+static void test_transport_refuses_a_peer_below_the_oldest_version(void **state) {
+    (void)state;
+    struct mesh mesh;
+    mesh_init(&mesh);
+    struct transport_config config = mesh_config(&mesh, 0);
+    mesh_start(&mesh, 0, &config);
+    config = mesh_config(&mesh, 1);
+    config.spoken_version = CLUSTER_VERSION_MIN - 1;
+    mesh_start(&mesh, 1, &config);
+    mesh_introduce(&mesh, 0, 1);
+    mesh_introduce(&mesh, 1, 0);
+    mesh_run(&mesh, first_has_refused, &(enum transport_refusal){TRANSPORT_REFUSAL_TOO_OLD});
+    assert_int_equal(mesh.nodes[0].ups, 0);
     mesh_deinit(&mesh);
 }
 
@@ -399,8 +413,9 @@ int main(void) {
         cmocka_unit_test(test_tls_carries_messages),
         cmocka_unit_test(test_transport_reports_partial_writes),
         cmocka_unit_test(test_transport_liveness_overtakes_a_large_message),
-        cmocka_unit_test(test_transport_old_peer_gets_no_fragments),
+        cmocka_unit_test(test_transport_broken_connection_loses_one_message),
         cmocka_unit_test(test_transport_eviction_spares_a_message_in_transit),
+        cmocka_unit_test(test_transport_refuses_a_peer_below_the_oldest_version),
         cmocka_unit_test(test_tls_refuses_a_plain_node),
         cmocka_unit_test(test_transport_filter_is_transparent),
         cmocka_unit_test(test_transport_filter_refuses_plain_peer),

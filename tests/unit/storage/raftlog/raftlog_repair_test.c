@@ -30,8 +30,6 @@ static int create(void **state) {
     sim_log_init(&disk, sim_engine_create(&(struct sim_engine_options){.deferred = true}), 1 << 20);
     f = (struct fixture){.engine = &disk.engine, .immediate = true};
     assert_int_equal(try_open(&f), STATUS_OK);
-    seglog_convert(disk.log);
-    seglog_enable_copies(disk.log);
     maintain();
     submit_config(&f, A, 1, 1, "members");
     raftlog_turn(f.log);

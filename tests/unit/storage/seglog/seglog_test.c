@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The segment log on a simulated directory: crashes, corruption, conversion and resource bounds.
+// The segment log on a simulated directory: crashes, corruption and resource bounds.
 #include "storage/seglog/seglog.h"
 
 #include "dataplane/base/mem.h"
@@ -23,12 +23,15 @@ struct fixture {
     uint64_t acknowledged;  // digest
 };
 
+// The first segment then has a header, an empty group, and six free sectors if it is small.
 static void init(struct fixture *f, uint32_t segment_size, uint64_t seed) {
     *f = (struct fixture){0};
     sim_log_init(&f->sim, sim_engine_create(&(struct sim_engine_options){.deferred = true}),
                  segment_size);
     f->batch = engine_batch_create(&f->sim.engine);
     prng_init(&f->prng, seed);
+    seglog_prepare(f->sim.log);
+    sim_log_settle(&f->sim);
 }
 
 static void deinit(struct fixture *f) {
@@ -50,14 +53,6 @@ static void finish_background_work(struct fixture *f) {
         seglog_prepare(log);
     }
     sim_log_settle(&f->sim);
-}
-
-// The first segment then has a header, an empty group, and six free sectors if it is small.
-static void init_converted(struct fixture *f, uint32_t segment_size, uint64_t seed) {
-    init(f, segment_size, seed);
-    seglog_convert(f->sim.log);
-    finish_background_work(f);
-    assert_true(seglog_is_converted(f->sim.log));
 }
 
 static struct slice make_key(uint64_t shard, uint64_t index, uint8_t out[17]) {
@@ -178,7 +173,7 @@ static void act(struct fixture *f) {
 TEST(test_seglog_crash_at_any_step_keeps_acknowledged_batches) {
     for (uint64_t seed = 1; seed <= 8; seed++) {
         struct fixture f;
-        init_converted(&f, SEGMENT_SIZE, seed);
+        init(&f, SEGMENT_SIZE, seed);
         write_one(&f, QUIET, METADATA, 36);
         write_one(&f, QUIET, UINT64_MAX, 700);
         for (uint32_t i = 0; i < 400; i++) {
@@ -191,7 +186,7 @@ TEST(test_seglog_crash_at_any_step_keeps_acknowledged_batches) {
 // A restarted replica acknowledges whatever its log holds.
 TEST(test_seglog_recovery_makes_what_it_found_durable) {
     struct fixture f;
-    init_converted(&f, SEGMENT_SIZE, 1);
+    init(&f, SEGMENT_SIZE, 1);
     for (uint64_t index = 1; index <= 40; index++) {
         put(&f, 1, index, 1500);
         commit(&f);
@@ -231,7 +226,7 @@ static struct seglog_dir *flipped(struct fixture *f, const char *name, size_t of
 // Groups of equal size at the same position have equal stamps. Each loses another sector here.
 TEST(test_seglog_two_torn_groups_do_not_combine) {
     struct fixture f;
-    init_converted(&f, SEGMENT_SIZE, 1);
+    init(&f, SEGMENT_SIZE, 1);
     for (size_t lost = 2; lost <= 3; lost++) {
         uint8_t old[SECTOR];
         memcpy(old, sim_dir_get(f.sim.dir, FIRST).data + lost * SECTOR, SECTOR);
@@ -247,7 +242,7 @@ TEST(test_seglog_corruption_in_the_last_segment_is_refused) {
     enum { USED = 6 * SECTOR };
     static const uint8_t ZEROS[USED];
     struct fixture f;
-    init_converted(&f, SEGMENT_SIZE, 1);
+    init(&f, SEGMENT_SIZE, 1);
     write_one(&f, 1, METADATA, 36);
     write_one(&f, 1, 1, 1200);
     for (size_t at = 0; at < USED; at++) {
@@ -268,7 +263,7 @@ TEST(test_seglog_corruption_in_the_last_segment_is_refused) {
 
 TEST(test_seglog_lost_write_before_another_group_is_refused) {
     struct fixture f;
-    init_converted(&f, SEGMENT_SIZE, 1);
+    init(&f, SEGMENT_SIZE, 1);
     struct bytes *before = bytes_copy(sim_dir_get(f.sim.dir, FIRST));
     write_one(&f, 1, 1, 1200);
     write_one(&f, 1, 2, 10);
@@ -281,18 +276,22 @@ TEST(test_seglog_lost_write_before_another_group_is_refused) {
 }
 
 // Sector 2 gets metadata, sectors 3 to 8 the entries of those indexes, and sector 9 the summary.
+// The summary has no copy of the metadata, as in old segments, because it is unreadable meanwhile.
 static void fill_first_segment(struct fixture *f) {
     write_one(f, QUIET, METADATA, 36);
+    (void)sim_log_digest(&f->sim.engine);
+    (void)sim_dir_set_bad(f->sim.dir, sim_dir_last_read(f->sim.dir));
     for (uint64_t index = 3; index <= 8; index++) {
         write_one(f, QUIET, index, 400);
     }
     write_one(f, QUIET, 9, 400);  // in the second segment
+    assert_true(sim_log_heal(&f->sim));
 }
 
 TEST(test_seglog_corruption_in_a_sealed_segment_hits_only_its_values) {
     for (size_t sector = 0; sector <= 9; sector++) {
         struct fixture f;
-        init_converted(&f, SEGMENT_SIZE, 1);
+        init(&f, SEGMENT_SIZE, 1);
         fill_first_segment(&f);
         reopen(&f, flipped(&f, FIRST, sector * SECTOR + 30));
         if (sector == 2) {
@@ -322,7 +321,7 @@ TEST(test_seglog_corruption_in_a_sealed_segment_hits_only_its_values) {
 TEST(test_seglog_missing_or_truncated_file_is_refused) {
     static const char *const NAMES[] = {SECOND, FIRST, "CURRENT"};
     struct fixture f;
-    init_converted(&f, SEGMENT_SIZE, 1);
+    init(&f, SEGMENT_SIZE, 1);
     fill_first_segment(&f);
     for (size_t i = 0; i < sizeof(NAMES) / sizeof(NAMES[0]); i++) {
         struct seglog_dir *dir = sim_dir_clone(f.sim.dir);
@@ -338,102 +337,12 @@ TEST(test_seglog_missing_or_truncated_file_is_refused) {
 
 TEST(test_seglog_outdated_file_is_refused) {
     struct fixture f;
-    init_converted(&f, SEGMENT_SIZE / 2, 1);
+    init(&f, SEGMENT_SIZE / 2, 1);
     struct bytes *manifest = bytes_copy(sim_dir_get(f.sim.dir, "CURRENT"));
     fill_first_segment(&f);
     assert_refused(&f, replaced(&f, "CURRENT", bytes_slice(manifest)), "older than segment");
     assert_refused(&f, replaced(&f, SECOND, sim_dir_get(f.sim.dir, FIRST)), SECOND " is corrupt");
     bytes_unref(manifest);
-    deinit(&f);
-}
-
-// --- Conversion ---
-
-static void init_legacy(struct fixture *f, uint64_t seed) {
-    init(f, SEGMENT_SIZE, seed);
-    for (uint64_t index = 1; index <= 20; index++) {
-        put(f, QUIET, index, 600);
-        write_random(f);
-    }
-    settle(f);
-}
-
-static void assert_only_legacy(struct fixture *f) {
-    finish_background_work(f);
-    assert_false(seglog_exists(f->sim.dir));
-    assert_null(sim_dir_name(f->sim.dir, 2));
-    assert_int_equal(sim_log_digest(f->sim.legacy), sim_log_digest(f->sim.model));
-}
-
-TEST(test_seglog_legacy_store_stays_until_asked) {
-    struct fixture f;
-    init_legacy(&f, 1);
-    assert_only_legacy(&f);
-    deinit(&f);
-}
-
-TEST(test_seglog_conversion_survives_a_crash_at_any_step) {
-    for (uint64_t seed = 1; seed <= 40; seed++) {
-        struct fixture f;
-        init_legacy(&f, seed);
-        for (uint32_t i = 0; sim_dir_get(f.sim.dir, SIM_LOG_LEGACY_FILE).size > 0; i++) {
-            assert_in_range(i, 0, 1000);
-            seglog_convert(f.sim.log);
-            act(&f);
-        }
-        assert_intact(&f);
-        deinit(&f);
-    }
-}
-
-TEST(test_seglog_cursor_continues_across_the_conversion) {
-    struct fixture f;
-    init_legacy(&f, 1);
-    struct engine_cursor *cursor = engine_cursor_create(&f.sim.engine, ENGINE_LOG);
-    engine_cursor_seek(cursor, KEY(QUIET, 20));
-    seglog_convert(f.sim.log);
-    finish_background_work(&f);
-    write_one(&f, QUIET, 21, 77);
-    engine_cursor_next(cursor);
-    assert_true(engine_cursor_valid(cursor));
-    assert_int_equal(engine_cursor_value(cursor).size, 77);
-    engine_cursor_destroy(cursor);
-    deinit(&f);
-}
-
-static enum status convert(struct fixture *f) {
-    enum status st = STATUS_OK;
-    seglog_convert(f->sim.log);
-    while (st == STATUS_OK && !seglog_is_converted(f->sim.log)) {
-        st = seglog_maintain(f->sim.log);
-    }
-    return st;
-}
-
-TEST(test_seglog_failed_conversion_keeps_the_legacy_store) {
-    struct fixture f;
-    init_legacy(&f, 1);
-    assert_int_equal(sim_engine_corrupt(f.sim.legacy, ENGINE_LOG, KEY(QUIET, 15)), STATUS_OK);
-    assert_int_equal(convert(&f), STATUS_CORRUPT);
-    write_one(&f, QUIET, 15, 600);
-    assert_only_legacy(&f);
-
-    seglog_set_space(f.sim.log, 1 << 20, 1 << 20);
-    assert_int_equal(convert(&f), STATUS_NO_SPACE);
-    seglog_set_space(f.sim.log, 1 << 30, 1 << 20);
-    assert_only_legacy(&f);
-
-    // A batch that reaches only the legacy store succeeds, and invalidates the copy.
-    seglog_convert(f.sim.log);
-    assert_int_equal(seglog_maintain(f.sim.log), STATUS_OK);
-    sim_dir_set_full(f.sim.dir, true);
-    write_one(&f, 1, METADATA, 20000);
-    sim_dir_set_full(f.sim.dir, false);
-    assert_int_equal(convert(&f), STATUS_NO_SPACE);
-    assert_only_legacy(&f);
-
-    assert_int_equal(convert(&f), STATUS_OK);
-    assert_intact(&f);
     deinit(&f);
 }
 
@@ -467,7 +376,7 @@ static enum status write_if_space(struct seglog_dir *dir, int file, uint64_t off
 
 TEST(test_seglog_write_resumes_wherever_space_ran_out) {
     struct fixture f;
-    init_converted(&f, SEGMENT_SIZE, 1);
+    init(&f, SEGMENT_SIZE, 1);
     write_one(&f, QUIET, 1, 900);
     prng_init(&space_prng, 1);
     roomy_dir = *f.sim.dir;
@@ -502,7 +411,7 @@ TEST(test_seglog_write_resumes_wherever_space_ran_out) {
 
 TEST(test_seglog_full_disk_postpones_reclaiming) {
     struct fixture f;
-    init_converted(&f, SEGMENT_SIZE, 1);
+    init(&f, SEGMENT_SIZE, 1);
     write_one(&f, 1, 1, 20000);
     write_one(&f, 1, 1, 1);
     sim_dir_set_full(f.sim.dir, true);
@@ -518,7 +427,7 @@ TEST(test_seglog_full_disk_postpones_reclaiming) {
 
 TEST(test_seglog_ten_thousand_idle_shards_do_not_pin_segments) {
     struct fixture f;
-    init_converted(&f, 1 << 20, 1);
+    init(&f, 1 << 20, 1);
     for (uint64_t shard = 2; shard <= 10001; shard++) {
         put(&f, shard, METADATA, 36);
         put(&f, shard, 1, 60);
@@ -541,7 +450,7 @@ TEST(test_seglog_ten_thousand_idle_shards_do_not_pin_segments) {
 
 TEST(test_seglog_truncation_returns_memory_and_space) {
     struct fixture f;
-    init_converted(&f, SEGMENT_SIZE, 1);
+    init(&f, SEGMENT_SIZE, 1);
     for (uint64_t index = 1; index <= 2000; index++) {
         put(&f, 1, index, 100);
         if (index % 10 == 0) { commit(&f); }
@@ -561,7 +470,7 @@ TEST(test_seglog_truncation_returns_memory_and_space) {
 
 TEST(test_seglog_starts_small_and_takes_the_largest_entry) {
     struct fixture f;
-    init_converted(&f, 16 << 20, 1);
+    init(&f, 16 << 20, 1);
     assert_int_equal(pressure(&f).files_size, 256 << 10);
     write_one(&f, 1, 1, 18 << 20);
     assert_intact(&f);
@@ -573,7 +482,7 @@ TEST(test_seglog_starts_small_and_takes_the_largest_entry) {
 TEST(test_seglog_purge_replaces_every_file_and_survives_crashes) {
     for (uint64_t seed = 1; seed <= 12; seed++) {
         struct fixture f;
-        init_converted(&f, SEGMENT_SIZE, seed);
+        init(&f, SEGMENT_SIZE, seed);
         write_one(&f, QUIET, 1, 7000);
         for (uint64_t i = 0; i < 7 * seed; i++) {
             write_random(&f);

@@ -1,29 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The released CLIs, and so their liblightcone, use a home like an ordinary keyspace. Their backups of homes can be restored."""
+"""The backups of homes that were taken at cluster version 11 can be restored."""
 import subprocess
 import tempfile
 
 import lightcone
 from active_case import ActiveCase, place
 from cluster import Cluster, cli
-from versions import RELEASES
-
-
-class ReleasedClientsTest(ActiveCase):
-    def test_a_home_works_under_its_full_name(self) -> None:
-        self.eu.add("seats", 10, min=0)
-        self.conflict()
-        for sold, release in enumerate(RELEASES[:2], 1):  # those that know no homes
-            def run(*words: str, code: int = 0) -> str:
-                done = subprocess.run([release.built("lightcone"), "--address", self.nodes["us"].rpc, *words], capture_output=True, text=True,
-                                      timeout=60, check=False)
-                self.assertEqual(done.returncode, code, done.stderr)
-                return done.stdout
-            run("kv", "incr", self.in_eu, "seats", "--min", "0", "--", "-1")
-            run("kv", "put", self.name, "k", "lost", code=1)
-            self.assertEqual(run("kv", "get", self.in_eu, "k").strip(), "new")
-            self.assertEqual(run("kv", "scan", self.in_eu).split(), ["k", "new", "seats", str(10 - sold)])
-            self.assertIn("old", run("history", self.in_eu, "k"))
+from versions import FORMER, RELEASES
 
 
 class ReleasedBackupTest(ActiveCase):
@@ -32,7 +15,7 @@ class ReleasedBackupTest(ActiveCase):
         cls.cluster = Cluster(len(cls.REGIONS))
         cls.nodes = place(cls.cluster, cls.REGIONS)
         for node in cls.cluster.nodes:
-            node.program = RELEASES[2].daemon()
+            node.program = FORMER[11].daemon()
         cls.enterClassContext(cls.cluster).found(deadline=90)
 
     # Regression: the stock was not listed, and the retry of the lost sale reported success.
@@ -46,7 +29,7 @@ class ReleasedBackupTest(ActiveCase):
             times = {region: sell(self.connect(region, f"{self.name}@{region}"), region) for region in ("us", "eu")}
             for region in times:
                 words = ["--address", self.nodes[region].rpc, "backup", "create", f"{self.name}@{region}", "--to", folder]
-                subprocess.run([RELEASES[2].built("lightcone"), *words], timeout=120, check=True)
+                subprocess.run([RELEASES[-1].built("lightcone"), *words], timeout=120, check=True)
         other = Cluster(1)
         place(other, ("eu",))
         address = self.enterContext(other).found().nodes[0].rpc
