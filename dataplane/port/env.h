@@ -28,16 +28,16 @@ enum peer_message_type {
     PEER_DIGEST,          // a replica's digest as of an index, to the leader; and its verdict
     PEER_VERSION,         // which versions of the cluster a node speaks, and is prepared for
     PEER_ADDRESSES,       // where nodes are, and how far their directories are; older nodes skip it
-    PEER_TAKE,            // a gateway asks for effects; from version 4 on, as is all below
+    PEER_TAKE,            // a gateway asks for effects
     PEER_EFFECTS,         // the page that answers it
     PEER_WATCH,           // a gateway asks a replica for changes
     PEER_CHANGES,         // the page that answers it
-    PEER_BEAT,            // a node's health, and which nodes it hears; from version 6 on
-    PEER_RECOVER,         // what is left of a shard without a majority; from version 7 on
-    PEER_DEBT,            // the sender is burdened, and its debt; from version 10 on
-    PEER_HOMES,           // replication between homes; from version 11 on, as is all below
+    PEER_BEAT,            // a node's health, and which nodes it hears
+    PEER_RECOVER,         // what is left of a shard without a majority
+    PEER_DEBT,            // the sender is burdened, and its debt
+    PEER_HOMES,           // replication between homes
     PEER_HOME_STATUS,     // a home's replication lag, request and reply
-    PEER_LINKS,           // the sender's broken links; from version 12 on, as is all below
+    PEER_LINKS,           // the sender's broken links
     PEER_DETOUR,          // a message that goes through a third node
     PEER_DETOUR_URGENT,   // the same for liveness messages, which skip the queue
     PEER_ORPHAN,          // the sender has a replica whose addition may have been rolled back

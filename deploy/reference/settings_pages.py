@@ -33,8 +33,7 @@ addresses of `join` with commas.
 | duration | `us`, `ms`, `s`, `m`, `h`, `d`, as in `1.5s` or `1h30m` | milliseconds |
 | size | `B`, `KiB`, `MiB`, `GiB`, `TiB`; `kB`, `MB`, `GB`, `TB` (powers of 1000) | MiB if the name ends in `_mb`, otherwise bytes |
 
-Values are never rounded, so an `_mb` setting accepts `64MiB` but not `64MB`. [Release 0.2 and
-earlier](../how-to/upgrade.md#from-02-or-earlier) reject units.
+Values are never rounded, so an `_mb` setting accepts `64MiB` but not `64MB`.
 
 ## Settings
 """
