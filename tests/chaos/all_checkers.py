@@ -143,8 +143,7 @@ def _batches(model: Model, batches: list[WatchBatch]) -> Iterator[str]:
     timestamps = [change.timestamp for change in changes]
     for batch in batches:
         between = changes[bisect.bisect_right(timestamps, batch.after):bisect.bisect_right(timestamps, batch.resolved)]
-        expected = collections.Counter(change for change in between
-                                       if change.key.startswith(batch.prefix) and (batch.has_expirations or not change.expired))
+        expected = collections.Counter(change for change in between if change.key.startswith(batch.prefix))
         found = collections.Counter(batch.changes)
         if found != expected:
             yield f"({batch.after}, {batch.resolved}] lacks {list(expected - found)} and adds {list(found - expected)}"
@@ -159,8 +158,6 @@ def writers(model: Model) -> Iterator[str]:
         for version in versions[1:]:
             expected[version.timestamp, key].add(Writer(version.commit.txn_id, version.commit.note, model.history.user))
     for written in model.history.of(Written):
-        if written.timestamp < model.history.writers_since and not written.writers:
-            continue
         if sorted(written.writers) != (right := sorted(expected[written.timestamp, written.key])):
             yield f"{written}, but the model has {right}"
 

@@ -124,7 +124,7 @@ class Retries(Feature):
     def step(self, chance: random.Random, db: lightcone.Database) -> None:
         if answered := self.load.recorder.answered:
             request = chance.choice((answered[-1], chance.choice(answered)))
-            db.commit(*request.mutations, when=request.conditions, txn_id=request.txn_id, note="again" if self.load.has_notes else "")
+            db.commit(*request.mutations, when=request.conditions, txn_id=request.txn_id, note="again")
             self.load.count("retries")
 
 
@@ -282,14 +282,12 @@ class Watches(Feature):
     """Follows the whole keyspace from the first commit to the last."""
     goals, clients, drains = ("watch batches",), 1, True
     resolved = 1
-    expirations = True
 
     def follow(self, db: lightcone.Database, prefix: bytes, until: int, writers: bool = True) -> None:
-        writers = writers and self.load.has_notes
-        for changes, resolved in db.watch(prefix, after=self.resolved, writers=writers, expirations=self.expirations).batches():
+        for changes, resolved in db.watch(prefix, after=self.resolved, writers=writers, expirations=True).batches():
             self.load.history.extend([Written(it.timestamp, it.key, writers_of(it), "watch") for it in changes if writers])
             found = [Change(it.timestamp, it.key, None if it.value is None else Row(it.value, it.expires_at), it.expired) for it in changes]
-            self.load.history.append(WatchBatch(prefix, self.resolved, resolved, found, self.expirations))
+            self.load.history.append(WatchBatch(prefix, self.resolved, resolved, found))
             self.resolved = resolved
             if changes:
                 self.load.count(self.goals[0])

@@ -100,7 +100,6 @@ class WatchBatch(NamedTuple):
     after: int
     resolved: int
     changes: list[Change]
-    has_expirations: bool = True
 
 
 class Writer(NamedTuple):
@@ -164,7 +163,6 @@ class Note(NamedTuple):
 class History(list[object]):
     """Any thread may append."""
     user = ""  # who made the commits
-    writers_since: float = 0  # the timestamp from which versions have writers; infinite until an old cluster is upgraded
 
     def of(self, kind: type[Kind]) -> list[Kind]:
         return [record for record in self if isinstance(record, kind)]

@@ -2,7 +2,6 @@
 """Runs features side by side on one keyspace, and tracks their progress."""
 import collections
 import contextlib
-import math
 import random
 import threading
 import time
@@ -68,23 +67,12 @@ class Workload:
         self._reached: set[str] = set()
         self.cleanups = contextlib.ExitStack()  # for the processes of features
         self.features: list[Feature] = []
-        self.keys: list[bytes] = []
-        self.add(kinds)
-
-    def add(self, kinds: Iterable[type[Feature]]) -> list[Feature]:
-        added = []
         for kind in kinds:  # A feature may look up earlier ones.
-            added.append(kind(self))
-            self.features.append(added[-1])
-        self.keys += [group + key for group in GROUPS for feature in added for key in feature.keys]
-        return added
-
-    @property
-    def has_notes(self) -> bool:
-        return self.history.writers_since < math.inf
+            self.features.append(kind(self))
+        self.keys = [group + key for group in GROUPS for feature in self.features for key in feature.keys]
 
     def some_note(self, chance: random.Random) -> str:
-        return chance.choice(("", f'"café"\n{chance.getrandbits(32)}')) if self.has_notes else ""
+        return chance.choice(("", f'"café"\n{chance.getrandbits(32)}'))
 
     def count(self, event: str) -> None:
         self.counts[event] += 1
@@ -144,11 +132,11 @@ class Workload:
             self.failures.append(f"{type(feature).__name__}: {traceback.format_exc(-3)}")
 
     @contextlib.contextmanager
-    def clients(self, draining: bool, among: list[Feature] | None = None) -> Iterator[None]:
+    def clients(self, draining: bool) -> Iterator[None]:
         """Runs the clients of the features that drain, or of the others."""
         stop = threading.Event()
         with contextlib.ExitStack() as stack:
-            for feature in self.features if among is None else among:
+            for feature in self.features:
                 for number in range(feature.clients if feature.drains == draining else 0):
                     chance = random.Random(f"{self.seed}/{type(feature).__name__}/{number}")
                     db = stack.enter_context(self.connect(chance, feature.keyspace))

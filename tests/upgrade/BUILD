@@ -154,6 +154,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "modes_test",
+    data = ["peer_filter.py"],
+    tags = ["full"],
+)
+
+cluster_test(
     name = "restores_test",
     data = VERSIONS + [
         "//tests/cluster/backup:backup_catalog_test.py",

@@ -268,7 +268,5 @@ class WaitingTest(unittest.TestCase):
         self.cli(f"{recover} --confirm {plan['token']} --force --reason fire")
         wait_until_served(self.nodes, self.commits)
         self.assertEqual(admin(node, "ClusterStatus").cluster_version, OLDEST)
-        for request in (it.request for it in self.commits if it.timestamp and not it.undecided):
-            key = request.mutations[0].put.key
-            self.assertIsNotNone(get(node, request.keyspace, key, DEADLINE), key)
+        check_data(self.nodes, self.commits)
         put(node, "main", b"new", b"row")

@@ -15,7 +15,6 @@ import all_features as features  # noqa: E402
 import all_run  # noqa: E402
 import packages  # noqa: E402
 from all_workload import DEADLINE, GROUPS, KEYSPACE, Workload  # noqa: E402
-from cluster import wait  # noqa: E402
 from network import move_thread  # noqa: E402
 from programs import documented, run  # noqa: E402
 from root import Root  # noqa: E402
@@ -73,12 +72,9 @@ class Upgrade:
 
         load.note("cluster upgrade")
         lightcone("cluster", "upgrade")
-        lightcone("keyspace", "alter", KEYSPACE, "--provenance", "on")
         for unit in self.cluster.units:
-            wait(lambda: any(it.options.provenance for it in admin(unit, "KeyspaceList").keyspaces if it.name == KEYSPACE), DEADLINE, "provenance")
             assert admin(unit, "ClusterStatus").cluster_version == LATEST
-        self.exercise(load)  # outlasts the commits that began without provenance
-        load.history.writers_since = max(load.recorder.timestamps)
+        self.exercise(load)
 
     def attack(self, load: Workload) -> None:
         chance, units = random.Random(load.seed), self.cluster.units
@@ -93,7 +89,7 @@ class Upgrade:
         self.finalize(load)
 
     def run(self, seed: int) -> list[str]:
-        self.cluster.found(deadline=DEADLINE).create(KEYSPACE, shards=0, splits=GROUPS[2::2])
+        self.cluster.found(deadline=DEADLINE).create(KEYSPACE, shards=0, splits=GROUPS[2::2], options={"provenance": True})
         return all_run.drive(self.cluster, seed, features.ALL, self.attack, os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR", "/tmp"))
 
 

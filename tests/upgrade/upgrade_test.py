@@ -5,7 +5,6 @@
 Release 0.5 with a cap also writes the older data that some cases migrate (versions.py).
 """
 import json
-import os
 import pathlib
 import queue
 import subprocess
@@ -111,8 +110,6 @@ class CappedTest(RollingCase):
 
     def test_a_rolling_upgrade_from_the_oldest_format(self):
         self.roll(OLDEST, capped(OLDEST))
-
-
 
 
 class UpgradeTest(RollingCase):

@@ -14,7 +14,7 @@ from root import Root
 from scraper import Scraper
 from trio import ADDRESSES, HTTP_ADDRESSES, UNITS, Trio
 
-FIRST_RELEASE = "bc18a07"
+LAST_RELEASE = "0.5"
 EXAMPLES = "/usr/share/doc/lightcone/examples"
 
 
@@ -22,19 +22,17 @@ def setUpModule():
     packages.folder()
 
 
-def first_release_package():
-    """Returns today's package with the programs of the first release, which never say READY."""
-    programs = pathlib.Path(run(CHECKOUT / "tests/upgrade/former", FIRST_RELEASE).splitlines()[-1])
-    tree = packages.folder() / "first"
+def last_release_package():
+    """Returns today's package with the programs of the last release."""
+    programs = pathlib.Path(run(CHECKOUT / "tests/upgrade/former").splitlines()[-1])
+    tree = packages.folder() / "last"
     run("dpkg-deb", "--raw-extract", made("lightcone_*.deb"), tree)
     for name in ("lightcone", "lightconed"):
         shutil.copy(programs / name, tree / "usr/bin")
     (tree / "DEBIAN/md5sums").unlink()
-    run("sed", "-i", "s/^Version: .*/Version: 0.1/", tree / "DEBIAN/control")
-    run("sed", "-i", "s/^Depends: /&librocksdb7.8, /", tree / "DEBIAN/control")  # it links RocksDB dynamically
-    run("sed", "-i", "s/^Type=notify/Type=exec/", tree / "lib/systemd/system/lightcone.service")
-    run("dpkg-deb", "-Znone", "--build", tree, packages.folder() / "first.deb")
-    return packages.folder() / "first.deb"
+    run("sed", "-i", f"s/^Version: .*/Version: {LAST_RELEASE}/", tree / "DEBIAN/control")
+    run("dpkg-deb", "-Znone", "--build", tree, packages.folder() / "last.deb")
+    return packages.folder() / "last.deb"
 
 
 class Files(unittest.TestCase):
@@ -196,8 +194,8 @@ class Upgrade(InRoot):
         folder = self.root.path / "var/lib/lightcone"
         return {file: hashlib.sha256(file.read_bytes()).hexdigest() for file in folder.rglob("*") if file.is_file()}
 
-    def test_1_the_first_release_takes_the_rows(self):
-        self.root.install(first_release_package())
+    def test_1_the_last_release_takes_the_rows(self):
+        self.root.install(last_release_package())
         Upgrade.trio = Trio(self.root, http=False)
         self.trio.import_rows()
 
@@ -206,7 +204,7 @@ class Upgrade(InRoot):
         self.assertIn("--wait-healthy", self.root.install(made("lightcone_*.deb")))
         self.assertEqual(self.root.run("lightconed", "--version"), f"lightconed {VERSION}\n")
         self.assertEqual([self.trio.pid(unit) for unit in UNITS], before)
-        self.assertEqual((self.unit("ActiveState"), self.running("lightcone")), ("active", "0.1"))
+        self.assertEqual((self.unit("ActiveState"), self.running("lightcone")), ("active", LAST_RELEASE))
         self.assertIn("\njoin:", self.root.run("cat", "/etc/lightcone/node.yaml"))
 
     def test_3_after_a_restart_of_each_node_the_rows_are_whole(self):
