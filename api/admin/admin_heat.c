@@ -74,11 +74,6 @@ static void add_range(void *ctx, const struct operations_range *range) {
 
 static void reply_history(struct sampling *self) {
     const struct operations_history *history = node_core_load_history(admin__core(self->call));
-    if (history == NULL) {
-        admin__fail(self->call, STATUS_FAILED_PRECONDITION, NULL,
-                    "load history requires cluster version 11: run `lightcone cluster upgrade`");
-        return;
-    }
     Lightcone__V1__HeatHistory *out = ADMIN_NEW(self->call, heat_history);
     out->interval_ms = OPERATIONS_INTERVAL_MS;
     out->intervals = operations_history_length(history);

@@ -138,7 +138,6 @@ uint32_t admin__unfit_nodes(struct admin_call *call, struct node_id out[CATALOG_
     struct node_core *core = admin__core(call);
     const struct catalog *catalog = node_core_catalog(core);
     const struct operations *operations = node_core_operations(core);
-    if (operations == NULL) { return 0; }
     uint32_t count = 0;
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         const struct node_id node = catalog_node_at(catalog, i)->id;

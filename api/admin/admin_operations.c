@@ -75,20 +75,9 @@ static struct operations_listener listener_of(struct admin_call *call) {
     return (struct operations_listener){answer, add_difference, add_fact, add_blocker};
 }
 
-// NULL: the call has failed.
-static const struct operations *operations_of(struct admin_call *call) {
-    const struct operations *operations = node_core_operations(admin__core(call));
-    if (operations == NULL) {
-        admin__fail(
-            call, STATUS_FAILED_PRECONDITION, NULL,
-            "the placement controller requires cluster version 6: run `lightcone cluster upgrade`");
-    }
-    return operations;
-}
-
 void admin__remarks(struct admin_call *call, Lightcone__V1__ClusterStatusResponse *response) {
     const struct operations *operations = node_core_operations(admin__core(call));
-    if (operations == NULL) { return; }
+    if (operations == NULL) { return; }  // the cluster is being migrated
     const struct operations_listener listener = listener_of(call);
     struct answer *answer = listener.ctx;
     operations_remark(operations, &listener);
@@ -107,10 +96,10 @@ char **admin__keyspace_warnings(struct admin_call *call, const struct catalog_ke
     const struct operations *operations = node_core_operations(admin__core(call));
     const struct operations_listener listener = listener_of(call);
     struct answer *answer = listener.ctx;
-    if (operations != NULL) { operations_check_voters(operations, keyspace, &listener); }
+    operations_check_voters(operations, keyspace, &listener);
     const bool is_unreplicated = catalog_keyspace_voters(keyspace) == 1 &&
                                  catalog_node_count(node_core_catalog(admin__core(call))) >= 3;
-    if (operations != NULL && (with_policy || is_unreplicated)) {
+    if (with_policy || is_unreplicated) {
         operations_check_policy(operations, keyspace, &listener);
         if (!call->keeps_goal) {
             operations_check_goal(operations, keyspace, call->previous_goal, &listener);
@@ -158,10 +147,10 @@ static bool find_subject(struct admin_call *call, enum operations_subject *out, 
 }
 
 void admin__op_list(struct admin_call *call) {
-    const struct operations *operations = operations_of(call);
+    const struct operations *operations = node_core_operations(admin__core(call));
     enum operations_subject subject = OPERATIONS_ALL;
     uint64_t id = 0;
-    if (operations == NULL || !find_subject(call, &subject, &id)) { return; }
+    if (!find_subject(call, &subject, &id)) { return; }
     Lightcone__V1__OpListResponse response = LIGHTCONE__V1__OP_LIST_RESPONSE__INIT;
     Lightcone__V1__Operation *items[OPERATIONS_MAX];
     const struct operations_listener listener = listener_of(call);
@@ -245,10 +234,9 @@ static void reply_changed(struct admin_call *call) {
 
 static void change_nodes(struct admin_call *call) {
     const Lightcone__V1__NodeChangeRequest *request = (const void *)call->request;
-    const struct operations *operations = operations_of(call);
+    const struct operations *operations = node_core_operations(admin__core(call));
     struct catalog_set_state order = {.count = 0};
     struct err err;
-    if (operations == NULL) { return; }
     const enum status st = make_order(call, operations, &order, &err);
     if (admin__failed(call, st, &err)) { return; }
     const struct operations_listener listener = listener_of(call);

@@ -146,6 +146,14 @@ static void planned(struct node_plan *plan, enum status st, const char *text) {
     }
 }
 
+static void refuse_catalog(struct admin_call *call, const struct catalog_gone *gone) {
+    struct err err = {0};
+    const enum status st = catalog_gone_check(node_core_catalog(admin__core(call)), gone, &err);
+    if (admin__failed(call, st, &err)) { return; }
+    admin__fail(call, STATUS_FAILED_PRECONDITION, NULL,
+                "this is the catalog: see `lightcone help cluster unsafe-recover`");
+}
+
 void admin__shard_unsafe_recover(struct admin_call *call) {
     const Lightcone__V1__ShardUnsafeRecoverRequest *request = (const void *)call->request;
     struct recovering *self = admin__alloc(call, sizeof(*self));
@@ -157,8 +165,7 @@ void admin__shard_unsafe_recover(struct admin_call *call) {
     struct err err = {0};
     if (!admin__take_gone(call, request->gone, request->n_gone, &self->plan.gone)) { return; }
     if (shard_id_equal(self->plan.shard, SHARD_CATALOG)) {
-        admin__fail(call, STATUS_FAILED_PRECONDITION, NULL,
-                    "this is the catalog: see `lightcone help cluster unsafe-recover`");
+        refuse_catalog(call, &self->plan.gone);
         return;
     }
     if (self->plan.confirms) {

@@ -55,12 +55,10 @@ void admin__shard_list(struct admin_call *call) {
             const struct shard_descriptor *entry = catalog_shard(catalog, at->id);
             const bool current = entry != NULL && entry->epoch == at->epoch;
             Lightcone__V1__Shard *shard = admin__shard(call, current ? entry : at);
-            if (operations != NULL) {
-                const struct operations_usage usage = operations_usage_of(operations, at);
-                shard->size_mib = operations_size_mib(operations, at->id);
-                shard->commits_per_second = usage.commits;
-                shard->cross_shard_per_second = usage.crossing;
-            }
+            const struct operations_usage usage = operations_usage_of(operations, at);
+            shard->size_mib = operations_size_mib(operations, at->id);
+            shard->commits_per_second = usage.commits;
+            shard->cross_shard_per_second = usage.crossing;
             response.shards[response.n_shards++] = shard;
         }
         at = at->end->size == 0 ? NULL : shard_map_at_or_after(map, bytes_slice(at->end));
