@@ -59,6 +59,7 @@ cluster_test(
     ],
     slow = [
         "InterruptionTest.test_a_full_disk_from_each_step",
+        "SurvivorsTest",
         "WaitingTest.test_a_late_node_ends_the_wait",
         "WaitingTest.test_the_only_survivor_of_the_first_release_is_recovered",
         "WaitingTest.test_the_only_survivor_of_release_0_4_is_recovered",

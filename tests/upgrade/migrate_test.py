@@ -19,7 +19,7 @@ from cluster import LIGHTCONED, TOLERATE_SLOW_DISK, Cluster, Node, cli, detail, 
 from crashed import DEADLINE, Commit, check_data, check_outcomes, wait_until_served
 from log_lines import line, lines
 from stored import admin, archive_of, cluster_at, unpack, wait_until_open
-from versions import FORMER, HERE, OLDEST, TABLE, migrate
+from versions import FORMER, HERE, OLDEST, RELEASES, TABLE, migrate
 
 NEEDS_MIGRATION = 3
 NOBODY = 65534
@@ -270,3 +270,42 @@ class WaitingTest(unittest.TestCase):
         self.assertEqual(admin(node, "ClusterStatus").cluster_version, OLDEST)
         check_data(self.nodes, self.commits)
         put(node, "main", b"new", b"row")
+
+
+class SurvivorsTest(unittest.TestCase):
+    def test_two_survivors_of_which_one_missed_a_split(self):
+        def run(words, check=True):
+            return cli(*words.split(), address=node[1].rpc, check=check)
+
+        def has_equal_logs(shard):
+            return len({it.last for it in admin(node[1], "ShardShow", shard=shard.id).replicas}) == 1
+        cluster = Cluster(4)
+        for it in cluster.nodes:
+            it.program = FORMER[11].daemon()
+        node = self.enterContext(cluster).found().node_ids()
+        admin(node[1], "KeyspaceCreate", name="t", shard_count=1, replicas=3)
+        old_cli = [RELEASES[-1].built("lightcone"), "--address", node[1].rpc]
+        subprocess.run([*old_cli, "cluster", "settings", "balance=off", "repair=off"], check=True, capture_output=True)
+        if {it.node for it in cluster.shards("t", node[1])[0].replicas} != {2, 3, 4}:
+            subprocess.run([*old_cli, "shard", "place", "16", "--voters", "2,3,4", "--wait"], check=True, capture_output=True)
+        for key in b"a", b"z":
+            put(node[1], "t", key, b"kept")
+        wait(lambda: all(map(has_equal_logs, admin(node[1], "MapGet").shards)), DEADLINE, "equal logs")
+        node[4].stop()
+        subprocess.run([*old_cli, "shard", "split", "16", "m"], check=True, capture_output=True)
+        for number in 1, 2, 3:
+            node[number].stop()
+        for number in 1, 4:
+            migrate(node[number])
+            node[number].program = LIGHTCONED
+            node[number].start()
+
+        recover = "cluster unsafe-recover --gone 2,3"
+        wait(lambda: run(recover, check=False).returncode == 0, DEADLINE, "a plan")
+        plan = json.loads(run(f"{recover} --format json").stdout)
+        self.assertEqual((plan["upgrades_to"], [it["state"] for it in plan["keyspaces"][0]["ranges"]]), (OLDEST, ["recovered"]))
+        run(f"{recover} --confirm {plan['token']} --force --reason fire")
+        for number, key in (1, "a"), (4, "z"):
+            line(node[number], "node.migration.finished", cluster_version=OLDEST)
+            self.assertEqual(run(f"kv get t {key}").stdout.strip(), "kept")
+        run("kv put t z new")

@@ -213,10 +213,11 @@ TEST(test_operations_switches_stop_each_part) {
     world_destroy(world);
 }
 
-// A late report can leave a shard with more members than one order holds. Only repair drops them.
+// In an old catalog, a late report could leave a shard with more members than one order holds.
+// Only repair drops them.
 // Regression: rebalancing overflowed the target list with more than nine members.
 TEST(test_operations_balance_skips_a_shard_with_too_many_members) {
-    struct world *world = world_create("a");
+    struct world *world = world_create_at("a", 11);
     world_set(world, CATALOG_KEY_REPAIR, 0);
     world_set(world, CATALOG_KEY_PLACEMENT_REST_MS, 0);
     world_keyspace(world, 4, 1);
@@ -230,6 +231,7 @@ TEST(test_operations_balance_skips_a_shard_with_too_many_members) {
     for (report.shard.v = FIRST; report.shard.v < FIRST + 4; report.shard.v++) {
         assert_int_equal(kit_report(world->catalog, &report).status, STATUS_OK);
     }
+    assert_int_equal(kit_raise(world->catalog, CLUSTER_VERSION_MIN, 11).status, STATUS_OK);
     world_run(world, 200);
     assert_int_equal(world->moves, 0);
     world_set(world, CATALOG_KEY_REPAIR, 1);
