@@ -5,7 +5,7 @@
 
 #include "api/access/access.h"
 #include "controlplane/catalog/catalog_homes.h"
-#include "controlplane/node/node_stored_catalog.h"
+#include "controlplane/node/catalog/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/tls/tls_name.h"

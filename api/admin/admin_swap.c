@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Drives controlplane/node/node_swap.h for KeyspaceAlter. The node does this, and not the CLI, so
+// Drives controlplane/node/shards/node_swap.h for KeyspaceAlter. The node does this, and not the CLI, so
 // that older CLIs and plain gRPC callers get it too.
 #include "api/admin/admin_keyspace.h"
 #include "api/rpc/admission.h"
-#include "controlplane/node/node_swap.h"
+#include "controlplane/node/shards/node_swap.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/loop/clock.h"

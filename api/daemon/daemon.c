@@ -20,7 +20,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_limits.h"
-#include "controlplane/node/node_stored_catalog.h"
+#include "controlplane/node/catalog/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"

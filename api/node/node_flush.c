@@ -2,7 +2,7 @@
 // node_flush.c - flushes `data` when node_schedule.h says so, and writes the small durable records.
 
 #include "api/node/node_internal.h"
-#include "controlplane/node/node_stored_catalog.h"
+#include "controlplane/node/catalog/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
 

@@ -5,7 +5,7 @@
 #include "controlplane/node/homes/node_homes.h"
 #include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_limits.h"
-#include "controlplane/node/node_skew.h"
+#include "controlplane/node/clock/node_skew.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/memory_shares.h"
 #include "dataplane/obs/metrics.h"

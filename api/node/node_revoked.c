@@ -4,7 +4,7 @@
 // The flush that confirms a change to the grants also writes the file.
 #include "api/node/node_internal.h"
 #include "controlplane/catalog/catalog_access.h"
-#include "controlplane/node/node_stored_catalog.h"
+#include "controlplane/node/catalog/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"

@@ -4,7 +4,7 @@
 
 #include "controlplane/node/cleanup/node_cleanup.h"
 #include "controlplane/node/homes/node_homes.h"
-#include "controlplane/node/node_clock.h"
+#include "controlplane/node/clock/node_clock.h"
 #include "controlplane/node/node_core_internal.h"
 
 void node_core__host_init(struct node_core *self) {

@@ -9,7 +9,7 @@
 #include "tests/sim/node.h"
 
 #include "controlplane/node/node_limits.h"
-#include "controlplane/node/node_skew.h"
+#include "controlplane/node/clock/node_skew.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"

@@ -3,7 +3,7 @@
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/catalog/catalog_slot.h"
-#include "controlplane/node/node_stamps.h"
+#include "controlplane/node/shards/node_stamps.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/log.h"
 #include "tests/lib/test.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The keyspace swap on simulated nodes, with something happening between its steps.
-#include "controlplane/node/node_swap.h"
+#include "controlplane/node/shards/node_swap.h"
 #include "dataplane/obs/log.h"
 #include "tests/lib/test.h"
 #include "tests/sim/fleet.h"

@@ -7,7 +7,7 @@
 // See:        tests/sim/scenarios.md
 #pragma once
 
-#include "controlplane/node/node_swap.h"
+#include "controlplane/node/shards/node_swap.h"
 #include "tests/sim/actor.h"
 #include "tests/sim/fence_driver.h"
 

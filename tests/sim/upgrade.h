@@ -3,7 +3,7 @@
 // Invariants: no node is up that does not speak the version which another one goes by.
 // Ownership:  the world owns it; the call of an upgrade lives as long as the world.
 // Thread:     confined to the world.
-// See:        tests/sim/README.md "Faults"; controlplane/node/node_version.c
+// See:        tests/sim/README.md "Faults"; controlplane/node/catalog/node_version.c
 #pragma once
 
 #include "tests/sim/node.h"

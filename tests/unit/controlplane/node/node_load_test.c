@@ -3,7 +3,7 @@
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_operations.h"
-#include "controlplane/node/node_split.h"
+#include "controlplane/node/shards/node_split.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mark.h"
 #include "tests/lib/test.h"

@@ -13,7 +13,7 @@
 // changes that version: this stops a late rename, and has the leaders unseal (node_seal.c). After a
 // crash the seal stays until the swap is run again or the keyspace is altered, as `cluster status`
 // advises.
-#include "controlplane/node/node_swap.h"
+#include "controlplane/node/shards/node_swap.h"
 
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_removal.h"

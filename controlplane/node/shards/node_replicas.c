@@ -15,7 +15,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/cleanup/node_cleanup.h"
 #include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_split.h"
+#include "controlplane/node/shards/node_split.h"
 #include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"

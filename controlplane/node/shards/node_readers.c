@@ -2,7 +2,7 @@
 // A task keeps the followers of keyspaces with a maximum read age fresh enough to serve reads. It
 // runs only while there is such a keyspace. The limit itself does not depend on it: a follower that
 // is not known to be fresh sends reads to the leader.
-#include "controlplane/node/node_readers.h"
+#include "controlplane/node/shards/node_readers.h"
 
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"

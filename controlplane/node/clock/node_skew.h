@@ -6,7 +6,7 @@
 //             its replicas; a node alone, or one that sees no majority agree, is never quarantined.
 // Ownership:  the core, see node_core.h.
 // Thread:     confined to the shard loop.
-// See:        README.md; docs/internals/protocols/clocks.md "Skew"
+// See:        controlplane/node/README.md; docs/internals/protocols/clocks.md "Skew"
 #pragma once
 
 #include "controlplane/node/node_core.h"

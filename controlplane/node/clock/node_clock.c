@@ -15,7 +15,7 @@
 // right after a long silence, within the few milliseconds that the first mark takes, is forgotten
 // by a crash in between. If the clock is also set back, that token may get CLOCK_AHEAD.
 
-#include "controlplane/node/node_clock.h"
+#include "controlplane/node/clock/node_clock.h"
 
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_detour.h"

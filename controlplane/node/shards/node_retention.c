@@ -4,7 +4,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_limits.h"
-#include "controlplane/node/node_readers.h"
+#include "controlplane/node/shards/node_readers.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"

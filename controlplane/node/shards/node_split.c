@@ -4,7 +4,7 @@
 //
 // Any replica of a right half reports it: that it exists proves its SPLIT committed. A shard splits
 // only when the catalog shows its epoch, so reports come in order, and nothing has to be stored.
-#include "controlplane/node/node_split.h"
+#include "controlplane/node/shards/node_split.h"
 
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The record is a sealed full delta. Only a flush makes it durable, so it is written just before
 // one, and a burst of catalog changes costs one write.
-#include "controlplane/node/node_stored_catalog.h"
+#include "controlplane/node/catalog/node_stored_catalog.h"
 
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/obs/log.h"

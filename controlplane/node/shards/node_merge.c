@@ -3,7 +3,7 @@
 // until the ABSORB, so that step needs neither the controller nor a catalog quorum.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_split.h"
+#include "controlplane/node/shards/node_split.h"
 #include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"

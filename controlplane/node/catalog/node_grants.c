@@ -4,7 +4,7 @@
 // newer copy, and a damaged copy may be replaced from a lagging peer.
 #include "controlplane/catalog/catalog_access.h"
 #include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_stored_catalog.h"
+#include "controlplane/node/catalog/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"

@@ -4,7 +4,7 @@
 // the window needs only the first shard. Neither is adopted; the clock gets there by itself.
 //
 // Only writes start requests, so an idle keyspace costs nothing.
-#include "controlplane/node/node_stamps.h"
+#include "controlplane/node/shards/node_stamps.h"
 
 #include "controlplane/catalog/catalog_slot.h"
 #include "controlplane/node/node_core_internal.h"

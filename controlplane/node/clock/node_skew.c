@@ -13,10 +13,10 @@
 // plane, those that share a shard, and others until there are WITNESSES_MIN hosts. In a larger
 // cluster each node judges by its neighbours.
 
-#include "controlplane/node/node_skew.h"
+#include "controlplane/node/clock/node_skew.h"
 
 #include "controlplane/catalog/catalog_host.h"
-#include "controlplane/node/node_clock.h"
+#include "controlplane/node/clock/node_clock.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/mutant.h"
