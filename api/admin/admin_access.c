@@ -5,7 +5,7 @@
 
 #include "api/access/access.h"
 #include "controlplane/catalog/catalog_homes.h"
-#include "controlplane/node/catalog/node_stored_catalog.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/tls/tls_name.h"
@@ -20,7 +20,7 @@ struct admin_access *admin__access_begin(struct admin_call *call, enum catalog_a
 }
 
 static bool all_confirmed(struct admin_call *call) {
-    return node_grants_confirmed_by_all(admin__core(call), call->version);
+    return node_grants_confirmed_by_all(node_core_grants(admin__core(call)), call->version);
 }
 
 void admin__access_await(struct admin_call *call) {
@@ -64,7 +64,8 @@ uint32_t *admin__access_behind(struct admin_call *call, size_t *out_count) {
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         const struct catalog_node *node = catalog_node_at(catalog, i);
         if (node->state != CATALOG_NODE_DECOMMISSIONED &&
-            !node_grants_confirmed_by(admin__core(call), node->id, call->version)) {
+            !node_grants_confirmed_by(node_core_grants(admin__core(call)), node->id,
+                                      call->version)) {
             nodes[(*out_count)++] = node->id.v;
         }
     }

@@ -3,7 +3,7 @@
 #include "api/admin/admin_keyspace.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/health/node_health.h"
-#include "controlplane/node/clock/node_clock.h"
+#include "controlplane/node/node_core.h"
 #include "controlplane/node/recovery/node_recovery.h"
 
 struct rebuilding {

@@ -3,8 +3,7 @@
 // to shift it.
 
 #include "api/admin/admin_internal.h"
-#include "controlplane/node/clock/node_clock.h"
-#include "controlplane/node/clock/node_skew.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/loop/clock.h"
 
 #include <sys/timex.h>

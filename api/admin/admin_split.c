@@ -2,7 +2,7 @@
 // ShardSplit. The answer waits until this node's catalog shows the right half, so that the next
 // command finds it.
 #include "api/admin/admin_internal.h"
-#include "controlplane/node/shards/node_split.h"
+#include "controlplane/node/node_core.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -19,8 +19,8 @@
 #include "controlplane/catalog/catalog_epochs.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/health/node_health.h"
+#include "controlplane/node/node_core.h"
 #include "controlplane/node/node_limits.h"
-#include "controlplane/node/catalog/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"
@@ -123,7 +123,7 @@ static bool refuses_users(const struct daemon *self) {
 
 static void publish_grants(struct daemon *self) {
     struct node_core *core = node_core_get(self->node);
-    if (node_grants_are_trusted(core)) {
+    if (node_grants_are_trusted(node_core_grants(core))) {
         access_set_catalog(self->access, node_core_catalog(core));
         self->has_grants = true;
     }

@@ -5,7 +5,7 @@
 #include "api/etcd/etcd_server_internal.h"
 #include "api/node/node_monitor.h"
 #include "api/rpc/nested.h"
-#include "controlplane/node/clock/node_skew.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "txn/gateway/gateway_strict.h"

@@ -10,9 +10,8 @@
 #include "api/node/node_address.h"
 #include "api/node/node_internal.h"
 #include "controlplane/node/health/node_health.h"
-#include "controlplane/node/clock/node_clock.h"
+#include "controlplane/node/node_core.h"
 #include "controlplane/node/node_limits.h"
-#include "controlplane/node/catalog/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"
@@ -565,7 +564,7 @@ void node_destroy(struct node *self) {
     ASSERT(self->loop == NULL || self->stopping);
     node__sweep_end(self);
     if (self->core != NULL) {
-        (void)node_stored_catalog_save(self->core);  // closing the store flushes it
+        (void)node_core_store_catalog(self->core);  // closing the store flushes it
         node__log_finish(self);
         node_core_destroy(self->core);
     }

@@ -2,9 +2,7 @@
 // All durations come from the monotonic clock, so they hold across a step of the wall clock.
 #include "api/node/node_monitor.h"
 #include "controlplane/node/health/node_health.h"
-#include "controlplane/node/clock/node_clock.h"
-#include "controlplane/node/node_detour.h"
-#include "controlplane/node/clock/node_skew.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"

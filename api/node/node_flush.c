@@ -2,7 +2,7 @@
 // node_flush.c - flushes `data` when node_schedule.h says so, and writes the small durable records.
 
 #include "api/node/node_internal.h"
-#include "controlplane/node/catalog/node_stored_catalog.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
 
@@ -19,7 +19,9 @@ static void flush_done(struct worker_job *job) {
     struct node *self = flush->node;
     flush->running = false;
     if (!flush->flushed) { LOG_WARN("node.flush.failed"); }
-    if (!node__revoked_save_done(self)) { node_grants_flush_done(self->core, false); }
+    if (!node__revoked_save_done(self)) {
+        node_grants_flush_done(node_core_grants(self->core), false);
+    }
     node_core_flush_done(self->core, flush->flushed);
     seglog_request_summary(self->segments.log);
 }

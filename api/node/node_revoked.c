@@ -4,7 +4,7 @@
 // The flush that confirms a change to the grants also writes the file.
 #include "api/node/node_internal.h"
 #include "controlplane/catalog/catalog_access.h"
-#include "controlplane/node/catalog/node_stored_catalog.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
@@ -84,7 +84,8 @@ void node__revoked_follow(struct node *self) {
     if (self->options.tls == NULL || list->version == self->revoked.version) { return; }
     // After a recovery, even the current catalog may be behind the file.
     if (catalog_version(catalog) < self->revoked.version &&
-        !(node_core_is_confirmed_current(self->core) && node_grants_are_trusted(self->core))) {
+        !(node_core_is_confirmed_current(self->core) &&
+          node_grants_are_trusted(node_core_grants(self->core)))) {
         return;
     }
     enforce(self, list);

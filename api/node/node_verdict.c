@@ -11,10 +11,8 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/homes/node_homes.h"
-#include "controlplane/node/node_detour.h"
+#include "controlplane/node/node_core.h"
 #include "controlplane/node/node_operations.h"
-#include "controlplane/node/clock/node_skew.h"
-#include "controlplane/node/catalog/node_stored_catalog.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/tls/tls_keeper.h"
@@ -566,7 +564,9 @@ static void check_certificate(struct node_verdict *self, const struct node *node
 }
 
 static void check_grants(struct node_verdict *self, const struct node *node) {
-    if (node->options.tls == NULL || node_grants_are_known(node->core)) { return; }
+    if (node->options.tls == NULL || node_grants_are_known(node_core_grants(node->core))) {
+        return;
+    }
     report(self, NODE_CHECK_GRANTS, NODE_CRITICAL,
            "node %" PRIu32 " refuses all users but root until a catalog quorum confirms its grants",
            node->self.id.v);

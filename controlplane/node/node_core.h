@@ -13,7 +13,13 @@
 
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/catalog/catalog_recover.h"
-#include "controlplane/node/node_watchdog.h"
+#include "controlplane/node/catalog/node_grants.h"
+#include "controlplane/node/catalog/node_version.h"
+#include "controlplane/node/clock/node_skew.h"
+#include "controlplane/node/node_detour.h"
+#include "controlplane/node/node_disk.h"
+#include "controlplane/node/shards/node_split.h"
+#include "controlplane/node/shards/node_status.h"
 #include "dataplane/port/job.h"
 #include "dataplane/replica/replica_debt.h"
 #include "dataplane/replica/replica_members.h"
@@ -112,13 +118,6 @@ void node_core_on_sync_finished(struct node_core *self);
 void node_core_on_sync_progress(struct node_core *self);             // see node_watchdog_progressed
 void node_core_on_sync_size(struct node_core *self, uint64_t size);  // see node_watchdog_grew
 
-// What the node thinks of the disk under its raft log.
-struct node_disk_status {
-    enum node_disk_state state;  // NODE_DISK_FAILED: whoever runs the core has to stop it
-    uint64_t pending_ns;         // age of the sync under way; 0 = none
-    uint64_t last_ns;            // how long the latest one took
-    uint64_t worst_ns;           // and the longest since the start
-};
 void node_core_disk(const struct node_core *self, struct node_disk_status *out);
 
 // The node's confirmed time (hlc_time.h). Timestamps come from it.
@@ -128,16 +127,24 @@ uint64_t node_core_wall_us(struct node_core *self);
 bool node_core_clock_wanted(struct node_core *self, struct hlc_ts *out_mark);
 void node_core_clock_kept(struct node_core *self, struct hlc_ts mark);
 struct hlc_ts node_core_clock_mark(const struct node_core *self);
+struct node_clock_status node_core_clock_status(const struct node_core *self);
+// Confirms the wall clock until its next step or boot. False for a quarantined clock.
+bool node_core_clock_trust(struct node_core *self);
+// The time for checking peers' certificates. After a boot it is the machine's: by a lagging time,
+// a renewed certificate would not be valid yet, and no peer could ever confirm the clock.
+uint64_t node_core_certificate_time_us(struct node_core *self);
+// The machine's clock, confirmed or not.
+uint64_t node_core_machine_time_us(const struct node_core *self);
+// A log_hlc_fn of a struct node_core.
+uint64_t node_core_log_hlc(void *core, uint64_t stamped);
+// These two are as in node_skew.h.
+const struct hlc_skew *node_core_skew(const struct node_core *self);
+bool node_core_may_coordinate(const struct node_core *self, char text[NODE_SKEW_TEXT_SIZE]);
 
 // Returns a record of support to be made durable, or 0. The caller writes one at a time, tells
 // support_record_kept when it is durable, and gives the latest to the next start.
 uint64_t node_core_support_wanted(struct node_core *self);
 
-// Versions of the cluster that a node writes down, so that its next start goes by them.
-struct node_versions {
-    uint32_t needed;  // what other nodes, and the program that runs this one, have to speak
-    uint32_t known;   // the cluster's, as far as it is known here
-};
 // Whoever runs the core cuts off nodes that do not speak the needed version, makes both durable
 // when that is wanted, and tells when they are. They go up only.
 bool node_core_versions_wanted(const struct node_core *self, struct node_versions *out);
@@ -166,6 +173,10 @@ bool node_core_flush_begin(struct node_core *self);
 void node_core_flush_done(struct node_core *self, bool flushed);
 // A snapshot that was taken in waits for a flush: better soon than in time.
 bool node_core_flush_wanted(const struct node_core *self);
+// Returns whether the removal of a replica waits for a flush.
+bool node_core_removal_waits(const struct node_core *self);
+// Updates the stored copy of the catalog, as each flush does. Returns true if it changed.
+bool node_core_store_catalog(struct node_core *self);
 
 struct router *node_core_router(struct node_core *self);
 struct participant *node_core_participant(struct node_core *self);
@@ -173,6 +184,8 @@ struct participant *node_core_participant(struct node_core *self);
 struct gateway *node_core_gateway(struct node_core *self);
 struct subscriptions *node_core_subscriptions(struct node_core *self);
 struct watches *node_core_watches(struct node_core *self);
+struct dispatch *node_core_dispatch(struct node_core *self);
+struct changes *node_core_changes(struct node_core *self);
 struct homes *node_core_homes(struct node_core *self);
 // Returns the timers that each turn fires (timers.h).
 struct heap *node_core_timers(struct node_core *self);
@@ -185,6 +198,10 @@ struct trace *node_core_trace(struct node_core *self);
 struct heat *node_core_heat(struct node_core *self);
 struct support *node_core_support(struct node_core *self);
 struct hlc_clock *node_core_hlc(struct node_core *self);
+struct node_grants *node_core_grants(const struct node_core *self);
+struct node_retention *node_core_retention(struct node_core *self);
+struct node_stamps *node_core_stamps(struct node_core *self);
+struct node_link_status node_core_link_status(const struct node_core *self, struct node_id peer);
 // True once this node stands in the catalogue as it describes itself.
 bool node_core_is_registered(const struct node_core *self);
 
@@ -212,75 +229,15 @@ bool node_core_holds(const struct node_core *self, struct node_id node, uint64_t
 // True while the node looks for what is left of erased keyspaces.
 bool node_core_is_erasing(const struct node_core *self);
 
-// What one node says about its replica of a shard.
-struct node_replica_status {
-    struct node_id node;
-    bool present;
-    struct replica_frontiers frontiers;
-};
-
-// What the shard's leader says about the members.
-struct node_members_status {
-    struct node_id leader;  // 0 = no leader answered
-    uint64_t term;
-    uint64_t config_epoch;     // in use
-    uint64_t committed_epoch;  // of the latest that is committed
-    uint64_t last;             // of its log
-    uint32_t count;
-    struct shard_replica members[SHARD_MEMBERS_MAX];
-    uint64_t matches[SHARD_MEMBERS_MAX];  // how far each one's log is known to equal the leader's
-    struct replica_members_progress progress;
-    uint64_t waited_ms;  // in the step of the progress
-};
-
 // Returns whether this node's move of the shard awaits only the heartbeats of both quorums.
 bool node_core_is_confirming_move(const struct node_core *self, struct shard_id shard);
 
-enum { NODE_STATUS_NODES_MAX = SHARD_MEMBERS_MAX + SHARD_REPLICAS_MAX };
-
-// Asks every replica of a shard, the nodes that are to hold one and some others for its frontiers;
-// ends after 500 ms with those that answered.
-struct node_status_call {
-    struct shard_id shard;
-    uint32_t other_count;
-    struct node_id others[SHARD_REPLICAS_MAX];
-    void (*done)(struct node_status_call *self, const struct node_replica_status *items,
-                 uint32_t count);
-    struct node_members_status members;  // out, of the leader of the highest term that answered
-    // private
-    uint64_t id;
-    uint64_t deadline_ns;
-    uint32_t expected;
-    uint32_t count;
-    struct node_replica_status items[NODE_STATUS_NODES_MAX];
-    struct node_status_call *next;
-};
 // STATUS_NOT_FOUND for an unknown shard; done may be called before this returns.
 NODISCARD enum status node_core_shard_status(struct node_core *self, struct node_status_call *call);
 
-struct node_upgrade_node {
-    struct node_id id;
-    bool left_out;
-    uint32_t spoken;    // the newest version that its program speaks; 0 = it has not answered
-    uint32_t prepared;  // what it has written down that its programs have to speak
-    bool lacks;         // what the step needs
-};
+// done may be called before this returns.
+void node_core_split(struct node_core *self, struct node_split_call *call);
 
-// Raises the cluster's version to the newest that this program speaks: asks all nodes of the
-// catalogue, has them prepare, and proposes the command. A migrating node raises it only to
-// CLUSTER_VERSION_MIN, and suspends its own attempts for the call.
-struct node_upgrade_call {
-    const uint32_t *without;  // ids of nodes that are gone for good and are not asked
-    uint32_t without_count;
-    // OK; FAILED_PRECONDITION without a text when nodes lack what `step` needs, see `nodes`; else
-    // the catalogue's answer.
-    void (*done)(struct node_upgrade_call *self, enum status status, struct slice text);
-    // read-only
-    uint32_t version;
-    enum node_upgrade_step { NODE_UPGRADE_ASK, NODE_UPGRADE_PREPARE, NODE_UPGRADE_RAISE } step;
-    uint32_t node_count;
-    struct node_upgrade_node nodes[CATALOG_RAISE_NODES_MAX];
-    uint64_t deadline_ns;  // private
-};
+// Raises the cluster version (see struct node_upgrade_call).
 // FAILED_PRECONDITION while another one is under way here; else done is called, later.
 NODISCARD enum status node_core_upgrade(struct node_core *self, struct node_upgrade_call *call);

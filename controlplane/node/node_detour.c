@@ -9,8 +9,8 @@
 //   PEER_DETOUR  u32 origin | u32 its boot | u32 target | u32 its boot | u8 type | slice body
 #include "controlplane/node/node_detour.h"
 
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_settings.h"
-#include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
@@ -43,6 +43,7 @@ struct link {
 };
 
 struct node_detours {
+    struct node_detours_config config;
     struct link links[LINKS_MAX];
     uint32_t count;
     uint32_t broken_count;
@@ -50,28 +51,33 @@ struct node_detours {
     struct buf message;
 };
 
-static struct link *find(struct node_detours *self, struct node_id peer) {
-    for (uint32_t i = 0; i < self->count; i++) {
-        if (node_id_equal(self->links[i].peer, peer)) { return &self->links[i]; }
+// Returns `count` for an unknown peer.
+static uint32_t position_of(const struct node_detours *self, struct node_id peer) {
+    uint32_t i = 0;
+    while (i < self->count && !node_id_equal(self->links[i].peer, peer)) {
+        i++;
     }
-    return NULL;
+    return i;
+}
+
+static const struct link *find(const struct node_detours *self, struct node_id peer) {
+    const uint32_t i = position_of(self, peer);
+    return i < self->count ? &self->links[i] : NULL;
 }
 
 // Returns NULL if the table is full.
 static struct link *use(struct node_detours *self, struct node_id peer) {
-    struct link *link = find(self, peer);
-    if (link == NULL && self->count < LINKS_MAX) {
-        link = &self->links[self->count++];
-        *link = (struct link){peer, .heard = true};
-    }
-    if (link != NULL) { link->used = true; }
-    return link;
+    const uint32_t i = position_of(self, peer);
+    if (i == LINKS_MAX) { return NULL; }
+    if (i == self->count) { self->links[self->count++] = (struct link){peer, .heard = true}; }
+    self->links[i].used = true;
+    return &self->links[i];
 }
 
 // Returns false for a superseded boot. While the link works, only heartbeats reveal a restart.
-static bool note_boot(const struct node_core *core, struct link *link, uint32_t boot) {
+static bool note_boot(const struct node_detours *self, struct link *link, uint32_t boot) {
     if (link == NULL || boot < link->boot) { return false; }
-    const struct support_peer *peer = support_find(&core->support, link->peer);
+    const struct support_peer *peer = support_find(self->config.support, link->peer);
     if (peer != NULL && boot < peer->boot && !MUTANT(DETOUR_FROM_OLD_BOOT)) { return false; }
     link->boot = boot;
     return true;
@@ -109,16 +115,16 @@ static bool can_forward(const struct link *link, struct node_id target) {
 }
 
 // The steady estimate ignores late replies, so that one stall does not move a detour.
-static bool is_much_farther(const struct node_core *core, struct node_id node, uint64_t trip_ns) {
-    return support_steady_distance_ns(&core->support, node) > 2 * trip_ns + GAIN_NS;
+static bool is_much_farther(const struct node_detours *self, struct node_id node,
+                            uint64_t trip_ns) {
+    return support_steady_distance_ns(self->config.support, node) > 2 * trip_ns + GAIN_NS;
 }
 
 // Takes the nearest node, but prefers the current one, since a change reorders messages.
-static struct node_id choose_via(const struct node_core *core, const struct link *link) {
-    const struct node_detours *self = core->detours;
+static struct node_id choose_via(const struct node_detours *self, const struct link *link) {
     struct node_id best = {0};
     if (link->broken_since_ns == 0 || self->checked_ns - link->broken_since_ns < CONFIRM_NS ||
-        catalog_setting(core->catalog, CATALOG_KEY_DETOURS) == 0) {
+        catalog_setting(self->config.catalog, CATALOG_KEY_DETOURS) == 0) {
         return best;
     }
     uint64_t best_ns = UINT64_MAX;
@@ -126,21 +132,20 @@ static struct node_id choose_via(const struct node_core *core, const struct link
     for (const struct link *other = self->links; other < self->links + self->count; other++) {
         if (!can_forward(other, link->peer)) { continue; }
         works |= node_id_equal(other->peer, link->via);
-        const uint64_t measured_ns = support_distance_ns(&core->support, other->peer);
+        const uint64_t measured_ns = support_distance_ns(self->config.support, other->peer);
         const uint64_t trip_ns = measured_ns != 0 ? measured_ns : DISTANCE_NS_MAX;
         if (trip_ns < best_ns) {
             best = other->peer;
             best_ns = trip_ns;
         }
     }
-    return works && !is_much_farther(core, link->via, best_ns) ? link->via : best;
+    return works && !is_much_farther(self, link->via, best_ns) ? link->via : best;
 }
 
 // Reports never take a detour, so they also probe the broken links.
-static void send_report(struct node_core *core) {
-    struct node_detours *self = core->detours;
+static void send_report(struct node_detours *self) {
     struct codec_writer w = codec_rewrite(&self->message);
-    codec_put_u32(&w, core->config.boot);
+    codec_put_u32(&w, self->config.boot);
     codec_put_varint(&w, self->broken_count);
     for (uint32_t i = 0; i < self->count; i++) {
         if (self->links[i].broken_since_ns == 0) { continue; }
@@ -149,44 +154,44 @@ static void send_report(struct node_core *core) {
     }
     ASSERT(w.status == STATUS_OK);
     for (uint32_t i = 0; i < self->count; i++) {
-        env_send(core->outer, self->links[i].peer, PEER_LINKS, buf_slice(&self->message));
+        env_send(self->config.env, self->links[i].peer, PEER_LINKS, buf_slice(&self->message));
     }
 }
 
-void node_core__detours_check(struct node_core *self) {
-    struct node_detours *state = self->detours;
+void node_detours_check(struct node_detours *self) {
     const uint64_t now_ns = env_now(self->config.env);
-    if (now_ns - state->checked_ns < CHECK_NS) { return; }
+    if (now_ns - self->checked_ns < CHECK_NS) { return; }
     // After a pause of this node, its peers' messages may still be waiting in the sockets.
-    const bool paused = now_ns - state->checked_ns >= SILENCE_NS;
-    const bool reported = state->broken_count > 0;
-    state->checked_ns = now_ns;
-    state->broken_count = 0;
-    for (uint32_t i = state->count; i > 0; i--) {
-        struct link *link = &state->links[i - 1];
+    const bool paused = now_ns - self->checked_ns >= SILENCE_NS;
+    const bool reported = self->broken_count > 0;
+    self->checked_ns = now_ns;
+    self->broken_count = 0;
+    for (uint32_t i = self->count; i > 0; i--) {
+        struct link *link = &self->links[i - 1];
         link->heard |= paused && link->broken_since_ns == 0;
-        update(state, link);
+        update(self, link);
         if (now_ns - link->used_ns < UNUSED_NS) {
-            state->broken_count += link->broken_since_ns != 0;
+            self->broken_count += link->broken_since_ns != 0;
         } else {
             mem_free(link->report);
-            *link = state->links[--state->count];
+            *link = self->links[--self->count];
         }
     }
-    for (uint32_t i = 0; i < state->count; i++) {
-        state->links[i].via = choose_via(self, &state->links[i]);
+    for (uint32_t i = 0; i < self->count; i++) {
+        self->links[i].via = choose_via(self, &self->links[i]);
     }
-    if (state->broken_count > 0 || reported) { send_report(self); }
-    buf_deinit(&state->message);  // an envelope may have been large
-    buf_init(&state->message, ENVELOPE_SIZE_MAX);
+    if (self->broken_count > 0 || reported) { send_report(self); }
+    buf_deinit(&self->message);  // an envelope may have been large
+    buf_init(&self->message, ENVELOPE_SIZE_MAX);
 }
 
-void node_core__link_heard(struct node_core *self, struct node_id peer) {
-    struct link *link = find(self->detours, peer);
-    if (link != NULL) { link->heard = true; }
+void node_detours_note_heard(struct node_detours *self, struct node_id peer) {
+    const uint32_t i = position_of(self, peer);
+    if (i < self->count) { self->links[i].heard = true; }
 }
 
-enum status node_core__on_links(struct node_core *self, struct node_id from, struct slice body) {
+enum status node_detours_on_links(struct node_detours *self, struct node_id from,
+                                  struct slice body) {
     struct codec_reader r;
     codec_reader_init(&r, body);
     const uint32_t boot = codec_get_u32(&r);
@@ -196,29 +201,28 @@ enum status node_core__on_links(struct node_core *self, struct node_id from, str
     for (uint32_t i = 0; i < report.count; i++) {
         report.nodes[i].v = codec_get_u32(&r);
         const bool silent = codec_get_u8(&r) != 0;
-        report.misses_us |= silent && node_id_equal(report.nodes[i], self->config.self.id);
+        report.misses_us |= silent && node_id_equal(report.nodes[i], self->config.self);
     }
     if (codec_finish(&r) != STATUS_OK) { return STATUS_CORRUPT; }
-    struct link *link = use(self->detours, from);
+    struct link *link = use(self, from);
     if (!note_boot(self, link, boot)) { return STATUS_OK; }
     if (link->report == NULL) { link->report = mem_alloc(sizeof(report)); }
     *link->report = report;
     return STATUS_OK;
 }
 
-struct node_link_status node_core_link_status(const struct node_core *self, struct node_id peer) {
-    struct node_detours *state = self->detours;
-    const struct link *link = find(state, peer);
+struct node_link_status node_detours_status(const struct node_detours *self, struct node_id peer) {
+    const struct link *link = find(self, peer);
     if (link == NULL) { return (struct node_link_status){0}; }
     struct node_link_status status = {.via = link->via};
     // One message from a failed node makes it a candidate for a second, and it reports nothing.
     if (reports_broken(link, link->via)) { status.via.v = 0; }
     if (link->broken_since_ns != 0) {
-        status.broken_ns = state->checked_ns - link->broken_since_ns;
-        status.silent_ns = link->heard ? 0 : state->checked_ns - link->heard_ns;
+        status.broken_ns = self->checked_ns - link->broken_since_ns;
+        status.silent_ns = link->heard ? 0 : self->checked_ns - link->heard_ns;
     }
     for (uint32_t i = 0; link->report != NULL && i < link->report->count; i++) {
-        const struct link *other = find(state, link->report->nodes[i]);
+        const struct link *other = find(self, link->report->nodes[i]);
         if (other != NULL && other->broken_since_ns == 0 && !can_forward(other, peer)) {
             status.partitioned_from = other->peer;
         }
@@ -226,15 +230,15 @@ struct node_link_status node_core_link_status(const struct node_core *self, stru
     return status;
 }
 
-static bool is_broken_to(const struct node_core *self, struct node_id from, struct node_id to) {
-    const struct link *link = find(self->detours, to);
+static bool is_broken_to(const struct node_detours *self, struct node_id from, struct node_id to) {
+    const struct link *link = find(self, to);
     if (link == NULL) { return false; }
-    return node_id_equal(from, self->config.self.id) ? link->broken_since_ns != 0
-                                                     : reports_broken(link, from);
+    return node_id_equal(from, self->config.self) ? link->broken_since_ns != 0
+                                                  : reports_broken(link, from);
 }
 
-bool node_core__is_link_broken(void *ctx, struct node_id a, struct node_id b) {
-    return is_broken_to(ctx, a, b) || is_broken_to(ctx, b, a);
+bool node_detours_is_broken(const struct node_detours *self, struct node_id a, struct node_id b) {
+    return is_broken_to(self, a, b) || is_broken_to(self, b, a);
 }
 
 // --- Envelopes ---
@@ -244,40 +248,38 @@ static enum peer_message_type envelope_for(enum peer_message_type type) {
     return urgent ? PEER_DETOUR_URGENT : PEER_DETOUR;
 }
 
-void node_core__send(void *ctx, struct node_id peer, enum peer_message_type type,
-                     struct slice body) {
-    struct node_core *self = ctx;
-    const struct link *link = use(self->detours, peer);
+void node_detours_send(struct node_detours *self, struct node_id peer, enum peer_message_type type,
+                       struct slice body) {
+    const struct link *link = use(self, peer);
     if (link == NULL || link->via.v == 0) {
-        env_send(self->outer, peer, type, body);
+        env_send(self->config.env, peer, type, body);
         return;
     }
     ASSERT(!node_id_equal(link->via, peer));
-    struct codec_writer w = codec_rewrite(&self->detours->message);
-    codec_put_u32(&w, self->config.self.id.v);
+    struct codec_writer w = codec_rewrite(&self->message);
+    codec_put_u32(&w, self->config.self.v);
     codec_put_u32(&w, self->config.boot);
     codec_put_u32(&w, peer.v);
     codec_put_u32(&w, link->boot);
     codec_put_u8(&w, (uint8_t)type);
     codec_put_slice(&w, body);
     if (w.status != STATUS_OK) { return; }
-    env_send(self->outer, link->via, envelope_for(type), buf_slice(&self->detours->message));
+    env_send(self->config.env, link->via, envelope_for(type), buf_slice(&self->message));
 }
 
-bool node_core__is_crowded(void *ctx, struct node_id peer) {
-    const struct node_core *self = ctx;
-    const struct link *link = find(self->detours, peer);
-    return env_crowded(self->outer, link != NULL && link->via.v != 0 ? link->via : peer);
+bool node_detours_is_crowded(const struct node_detours *self, struct node_id peer) {
+    const struct link *link = find(self, peer);
+    return env_crowded(self->config.env, link != NULL && link->via.v != 0 ? link->via : peer);
 }
 
-struct env_queue node_core__queue(void *ctx, struct node_id peer, bool direct) {
-    const struct node_core *self = ctx;
-    const struct link *link = direct ? NULL : find(self->detours, peer);
-    return env_queue(self->outer, link != NULL && link->via.v != 0 ? link->via : peer, true);
+struct env_queue node_detours_queue(const struct node_detours *self, struct node_id peer,
+                                    bool direct) {
+    const struct link *link = direct ? NULL : find(self, peer);
+    return env_queue(self->config.env, link != NULL && link->via.v != 0 ? link->via : peer, true);
 }
 
-enum status node_core__on_detour(struct node_core *self, struct node_id from, struct slice body,
-                                 struct node_forwarded *out) {
+enum status node_detours_on_envelope(struct node_detours *self, struct node_id from,
+                                     struct slice body, struct node_forwarded *out) {
     struct codec_reader r;
     codec_reader_init(&r, body);
     const struct node_id origin = {codec_get_u32(&r)};
@@ -286,7 +288,7 @@ enum status node_core__on_detour(struct node_core *self, struct node_id from, st
     const uint32_t target_boot = codec_get_u32(&r);
     const enum peer_message_type type = (enum peer_message_type)codec_get_u8(&r);
     const struct slice inner = codec_get_slice(&r, ENVELOPE_SIZE_MAX);
-    const bool arrived = node_id_equal(target, self->config.self.id);
+    const bool arrived = node_id_equal(target, self->config.self);
     if (codec_finish(&r) != STATUS_OK || origin.v == 0 || target.v == 0 ||
         node_id_equal(origin, target) || arrived == node_id_equal(origin, from) ||
         type == PEER_LINKS || type == PEER_DETOUR || type == PEER_DETOUR_URGENT) {
@@ -294,12 +296,12 @@ enum status node_core__on_detour(struct node_core *self, struct node_id from, st
     }
     if (!arrived) {
         // From now on, this node reports it if the target is silent.
-        (void)use(self->detours, target);
-        env_send(self->outer, target, envelope_for(type), body);
+        (void)use(self, target);
+        env_send(self->config.env, target, envelope_for(type), body);
         return STATUS_OK;
     }
-    if (!note_boot(self, use(self->detours, origin), origin_boot) ||
-        type >= PEER_MESSAGE_TYPE_COUNT || target_boot != self->config.boot) {
+    if (!note_boot(self, use(self, origin), origin_boot) || type >= PEER_MESSAGE_TYPE_COUNT ||
+        target_boot != self->config.boot) {
         return STATUS_OK;
     }
     *out = (struct node_forwarded){origin, type, inner};
@@ -308,15 +310,17 @@ enum status node_core__on_detour(struct node_core *self, struct node_id from, st
 
 // --- Lifecycle ---
 
-void node_core__detours_create(struct node_core *self) {
-    self->detours = mem_alloc(sizeof(*self->detours));
-    buf_init(&self->detours->message, ENVELOPE_SIZE_MAX);
+struct node_detours *node_detours_create(const struct node_detours_config *config) {
+    struct node_detours *self = mem_alloc(sizeof(*self));
+    self->config = *config;
+    buf_init(&self->message, ENVELOPE_SIZE_MAX);
+    return self;
 }
 
-void node_core__detours_destroy(struct node_core *self) {
-    for (uint32_t i = 0; i < self->detours->count; i++) {
-        mem_free(self->detours->links[i].report);
+void node_detours_destroy(struct node_detours *self) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        mem_free(self->links[i].report);
     }
-    buf_deinit(&self->detours->message);
-    mem_free(self->detours);
+    buf_deinit(&self->message);
+    mem_free(self);
 }

@@ -3,9 +3,12 @@
 #include "controlplane/node/host/node_host.h"
 
 #include "controlplane/node/cleanup/node_cleanup.h"
+#include "controlplane/node/health/node_health.h"
 #include "controlplane/node/homes/node_homes.h"
-#include "controlplane/node/clock/node_clock.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/recovery/node_recovery.h"
+#include "controlplane/node/shards/node_replicas.h"
+#include "controlplane/node/shards/node_retention.h"
 
 void node_core__host_init(struct node_core *self) {
     self->host = (struct node_host){
@@ -17,12 +20,12 @@ void node_core__host_init(struct node_core *self) {
         .member_count = self->config.member_count,
         .data = self->config.data,
         .log = self->config.log,
-        .started_ns = self->started_ns,
-        .opened_ns = self->started_ns,
+        .started_ns = env_now(self->config.env),
+        .catalog = self->catalog,
         .env = &self->env,
         .support = &self->support,
         .hlc = &self->hlc,
-        .timers = &self->timers,
+        .timers = &self->lane.timers,
         .scratch = &self->scratch,
         .health = node_health_create(),
         .recovery = node_recovery_create(&self->config.rebuild),
@@ -55,20 +58,28 @@ bool node_host_was_confirmed(struct node_core *core) {
 }
 
 bool node_host_is_registered(const struct node_core *core) {
-    return core->registered;
+    return node_core_is_registered(core);
 }
 
 uint32_t node_host_cluster_version(const struct node_core *core) {
-    return core->cluster_version;
+    return node_core_cluster_version(core);
 }
 
 bool node_host_catalog_is_dirty(const struct node_core *core) {
-    return core->catalog_dirty;
+    return node_catalog_is_dirty(core->group);
 }
 
 struct catalog_machine *node_host_catalog_machine(struct node_core *core) {
-    (void)node_core__group_machine(core);
-    return core->catalog_machine;
+    return node_catalog_machine(core->group);
+}
+
+bool node_core__is_member(const struct node_core *self, struct node_id node) {
+    return node_catalog_is_voter(self->group, node);
+}
+
+uint64_t node_core__retention_us(void *ctx, struct slice key) {
+    const struct node_core *self = ctx;
+    return node_retention_us(self->lane.retention, key);
 }
 
 uint64_t node_host_wall_us(struct node_core *core) {
@@ -80,11 +91,11 @@ bool node_host_may_coordinate(const struct node_core *core) {
 }
 
 bool node_host_clock_is_settled(const struct node_core *core) {
-    return core->skew.settled;
+    return node_core_skew(core)->settled;
 }
 
 bool node_host_clock_is_quarantined(const struct node_core *core) {
-    return core->skew_state == HLC_SKEW_QUARANTINED;
+    return node_skew_state(core->clock) == HLC_SKEW_QUARANTINED;
 }
 
 bool node_host_clock_is_in_doubt(const struct node_core *core) {
@@ -96,13 +107,30 @@ void node_host_request_flush(struct node_core *core) {
 }
 
 bool node_host_has_closed_replica(const struct node_core *core) {
-    for (uint32_t i = 0; i < core->refused_count; i++) {
-        const struct shard_descriptor *shard = catalog_shard(core->catalog, core->refused[i]);
-        if (shard != NULL && shard_descriptor_has_node(shard, core->config.self.id)) {
-            return true;
-        }
-    }
-    return false;
+    return node_replicas_has_refused(core->lane.replicas);
+}
+
+struct log_bounds node_core__bounds(const struct node_core *self, struct shard_id shard) {
+    return node_replicas_bounds(self->lane.replicas, shard);
+}
+
+bool node_core__is_removed(const struct node_core *self, const struct shard_descriptor *at,
+                           uint64_t incarnation) {
+    return node_replicas_is_removed(self->lane.replicas, at, incarnation);
+}
+
+void node_core__place_again(struct node_core *self) {
+    node_replicas_place_again(self->lane.replicas);
+}
+
+uint64_t node_core__retain_up_to(struct node_core *self, struct replica *replica,
+                                 struct hlc_ts want) {
+    return node_retention_advance(self->lane.retention, replica, want);
+}
+
+void node_core__widen_receipts(struct node_core *self, struct replica *replica,
+                               struct hlc_ts purged) {
+    node_retention_widen_receipts(self->lane.retention, replica, purged);
 }
 
 bool node_host_home_lags(struct node_core *core, uint32_t keyspace, uint64_t lag_us_max) {
@@ -117,8 +145,11 @@ bool node_host_home_lags(struct node_core *core, uint32_t keyspace, uint64_t lag
 }
 
 const struct node_heard *node_host_heard(const struct node_core *core, uint32_t *out_count) {
-    *out_count = core->heard_count;
-    return core->heard;
+    return node_gossip_heard(core->gossip, out_count);
+}
+
+const struct operations *node_core__operations(const struct node_core *self) {
+    return self->operations;
 }
 
 // --- What node_core.h exposes of the parts

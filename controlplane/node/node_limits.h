@@ -4,6 +4,7 @@
 #pragma once
 
 #include "controlplane/node/node_core.h"
+#include "controlplane/node/shards/node_retention.h"
 #include "controlplane/operations/operations.h"
 
 // --- Memory
@@ -17,31 +18,13 @@ void node_memory_configure(struct node_core_config *config, uint64_t limit_mb);
 void node_memory_publish(struct node_core *core);
 
 // --- Storage quotas
-// Tracks how much of its storage quota each keyspace uses.
-// Invariants: usage is an estimate from heartbeats. It affects only what a leader proposes.
-// Ownership:  the core owns one entry per keyspace with a quota.
-// See:        docs/how-to/quotas.md; tests/cluster/admin/quota_test.py
 
 // Returns the bytes that count toward the keyspace's quota.
 uint64_t node_quota_used(const struct node_core *self, uint32_t keyspace);
 
-// Recomputes the usage of all quotas. Called about once per second.
-void node_core__quotas_update(struct node_core *self);
-void node_core__quotas_deinit(struct node_core *self);
-// As in participant_config.
-const char *node_core__quota_refusal(void *ctx, const struct replica *replica, size_t size);
-
 // --- Manual compaction
-// What the etcd services have last read from each keyspace with manual compaction.
-// Invariants: until a keyspace is reported, none of its history is collected.
 // See:        docs/internals/protocols/retention.md
 
-struct node_history {
-    uint32_t keyspace;
-    struct hlc_ts compacted;  // the oldest snapshot that must stay readable
-    bool has_leases;
-    bool dominates;  // at the last measurement, history made up most of the keyspace
-};
 void node_history_report(struct node_core *self, struct node_history history);
 // Returns the keyspace's size if it is large, and has not been compacted for a whole retention
 // period. Otherwise returns 0.
@@ -57,7 +40,5 @@ uint64_t node_history_dominated_total(struct node_core *self);
 
 // Turns fair sharing on, with this quantum on a fast disk.
 void node_core_share_fairly(struct node_core *self, uint64_t quantum);
-// Call it after each sync.
-void node_core__set_quantum(struct node_core *self);
 // Copies the rate limits from the catalog. Call it when that changes.
-void node_core__set_rates(struct node_core *self);
+void node_limits_set_rates(const struct catalog *catalog, struct gateway *gateway);

@@ -13,7 +13,8 @@
 #include "controlplane/node/node_schedule.h"
 
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/host/node_host.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/replica/replica_debt.h"
 #include "dataplane/replica/replica_room.h"
@@ -42,19 +43,22 @@ static bool memtable_is_nearly_full(struct node_schedule *self, uint64_t now_ns)
 
 // After a crash, only a leader can tell which of the unflushed entries were committed.
 static bool catalog_is_leaderless(const struct node_core *core) {
-    const struct replica *replica = replica_table_find(core->table, SHARD_CATALOG);
+    const struct replica *replica = replica_table_find(node_host(core)->table, SHARD_CATALOG);
     uint64_t term = 0;
     return replica != NULL && replica_leader(replica, &term).v == 0;
 }
 
 static bool flush_frees_space(const struct node_schedule *self, struct node_core *core) {
     // A replica of an erased keyspace stays until its last split is flushed.
-    for (uint32_t i = 0; i < replica_table_count(core->table); i++) {
-        const struct shard_descriptor *shard = replica_descriptor(replica_table_at(core->table, i));
-        if (catalog_key_is_erased(core->catalog, bytes_slice(shard->start))) { return true; }
+    for (uint32_t i = 0; i < replica_table_count(node_host(core)->table); i++) {
+        const struct shard_descriptor *shard =
+            replica_descriptor(replica_table_at(node_host(core)->table, i));
+        if (catalog_key_is_erased(node_host(core)->catalog, bytes_slice(shard->start))) {
+            return true;
+        }
     }
-    return replica_table_count(core->table) < self->replica_count || core->removal_waits ||
-           apply_sweep_needs_flush(core->apply);
+    return replica_table_count(node_host(core)->table) < self->replica_count ||
+           node_core_removal_waits(core) || apply_sweep_needs_flush(node_host(core)->apply);
 }
 
 // Each step quadruples the interval.
@@ -69,7 +73,8 @@ static bool backoff_allows_flush(struct node_schedule *self, struct node_core *c
     if (now_ns < backoff->check_ns) { return false; }
     backoff->check_ns = now_ns + FLUSH_INTERVAL_NS_MIN;
     // A shorter retention takes a while to reach the shards.
-    if (backoff->catalog_due_ns == 0 && catalog_version(core->catalog) != self->catalog_version) {
+    if (backoff->catalog_due_ns == 0 &&
+        catalog_version(node_host(core)->catalog) != self->catalog_version) {
         backoff->catalog_due_ns = now_ns + self->period_ns;
     }
     const bool is_extra = backoff->catalog_due_ns != 0 && now_ns >= backoff->catalog_due_ns;
@@ -88,17 +93,17 @@ bool node_schedule_wants_flush(struct node_schedule *self, struct node_core *cor
                                uint64_t now_ns) {
     if (node_core_flush_wanted(core)) { return true; }
     if (now_ns < self->flushed_ns + FLUSH_INTERVAL_NS_MIN) { return false; }
-    const uint64_t growth = raftlog_stats(core->config.log).bytes - self->logged_size;
-    if (growth > replica_table_log_budget(core->table) ||
+    const uint64_t growth = raftlog_stats(node_host(core)->log).bytes - self->logged_size;
+    if (growth > replica_table_log_budget(node_host(core)->table) ||
         (growth > self->log_size / 2 && memtable_is_nearly_full(self, now_ns))) {
         return true;
     }
-    const enum replica_room room = replica_table_room(core->table);
+    const enum replica_room room = replica_table_room(node_host(core)->table);
     if (room >= REPLICA_ROOM_CRITICAL && growth > self->log_size / CRITICAL_LOG_DIVISOR) {
         return true;
     }
     const bool is_full = room != REPLICA_ROOM_ENOUGH;
-    const struct replica_debt_status debt = replica_table_debt(core->table);
+    const struct replica_debt_status debt = replica_table_debt(node_host(core)->table);
     // A full node may never reach a raised admission.slow_percent.
     if (is_full && (debt.slows || debt.debt >= REPLICA_DEBT_SLOW)) {
         return (growth > self->log_size / BACKOFF_LOG_DIVISOR && has_waited(self, 0, now_ns)) ||
@@ -110,7 +115,7 @@ bool node_schedule_wants_flush(struct node_schedule *self, struct node_core *cor
     // A corrupt node hands over the catalog, which adds an epoch. A flush could then start a
     // compaction of the bad block, and stop the node while others need its vote.
     const bool has_new_catalog =
-        catalog_version(core->catalog) != self->catalog_version && !self->is_corrupt;
+        catalog_version(node_host(core)->catalog) != self->catalog_version && !self->is_corrupt;
     return growth > self->log_size || has_new_catalog ||
            now_ns >= self->flushed_ns + self->period_ns / (is_urgent ? URGENT_PERIOD_DIVISOR : 1);
 }
@@ -118,9 +123,9 @@ bool node_schedule_wants_flush(struct node_schedule *self, struct node_core *cor
 void node_schedule_note_flush(struct node_schedule *self, const struct node_core *core,
                               uint64_t now_ns) {
     self->flushed_ns = now_ns;
-    self->replica_count = replica_table_count(core->table);
-    self->logged_size = raftlog_stats(core->config.log).bytes;
-    self->catalog_version = catalog_version(core->catalog);
+    self->replica_count = replica_table_count(node_host(core)->table);
+    self->logged_size = raftlog_stats(node_host(core)->log).bytes;
+    self->catalog_version = catalog_version(node_host(core)->catalog);
 }
 
 bool node_schedule_take_table(struct node_schedule *self, uint64_t now_ns) {

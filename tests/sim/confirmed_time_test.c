@@ -2,8 +2,7 @@
 // The rules of confirmed time (docs/internals/protocols/clocks.md), on node cores that boot with
 // wrong clocks.
 #include "controlplane/catalog/catalog.h"
-#include "controlplane/node/clock/node_clock.h"
-#include "controlplane/node/clock/node_skew.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/hlc/hlc_time.h"
 #include "dataplane/obs/log.h"
 #include "tests/lib/test.h"

@@ -7,8 +7,8 @@
 //   disasters_test A..B    LIGHTCONE_SEEDS overrides the range; a single seed prints its log
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_core.h"
 #include "controlplane/node/node_operations.h"
-#include "controlplane/node/shards/node_split.h"
 #include "controlplane/operations/operations_explain.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/prng.h"

@@ -5,7 +5,7 @@
 
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/shards/node_split.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/log.h"
 #include "tests/lib/test.h"

@@ -2,7 +2,7 @@
 // The records of a cross-shard transaction expire without its gateway, by the watermark.
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/catalog/catalog_merge.h"
-#include "controlplane/node/shards/node_split.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/obs/log.h"
 #include "tests/lib/test.h"
 #include "tests/sim/fleet.h"

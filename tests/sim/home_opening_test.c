@@ -4,7 +4,7 @@
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/homes/node_homes.h"
-#include "controlplane/node/clock/node_skew.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/obs/log.h"
 #include "tests/lib/test.h"
 #include "tests/sim/fleet.h"

@@ -8,9 +8,7 @@
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/health/node_health.h"
-#include "controlplane/node/clock/node_clock.h"
-#include "controlplane/node/clock/node_skew.h"
-#include "controlplane/node/catalog/node_stored_catalog.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_range.h"
 #include "tests/lib/test.h"
@@ -384,12 +382,12 @@ static uint64_t change_grant(enum catalog_access_step step) {
 }
 
 static bool admits_app(uint32_t node) {
-    return node_grants_are_trusted(core(node)) &&
+    return node_grants_are_trusted(node_core_grants(core(node))) &&
            catalog_grant_count(fleet_catalog(fleet, node)) > 0;
 }
 
 static bool has_confirmed(uint32_t node, uint64_t version) {
-    return node_grants_confirmed_by(core(1), (struct node_id){node}, version);
+    return node_grants_confirmed_by(node_core_grants(core(1)), (struct node_id){node}, version);
 }
 
 static void restart_alone(uint32_t node) {
@@ -406,13 +404,13 @@ TEST(test_a_confirmed_revocation_survives_a_power_cut) {
     for (size_t i = 0; i < sizeof(nodes) / sizeof(nodes[0]); i++) {
         const uint32_t node = nodes[i];
         const uint64_t granted = change_grant(CATALOG_GRANT_ADD);
-        AWAIT(node_grants_confirmed_by_all(core(1), granted))
+        AWAIT(node_grants_confirmed_by_all(node_core_grants(core(1)), granted))
         fleet->nodes[node].flushes = false;
         const uint64_t revoked = change_grant(CATALOG_GRANT_REMOVE);
         fleet_run(fleet, SECOND);
         assert_false(admits_app(node));
         assert_false(has_confirmed(node, revoked));
-        assert_false(node_grants_confirmed_by_all(core(1), revoked));
+        assert_false(node_grants_confirmed_by_all(node_core_grants(core(1)), revoked));
         restart_alone(node);
         assert_true(admits_app(node));
 
@@ -420,7 +418,7 @@ TEST(test_a_confirmed_revocation_survives_a_power_cut) {
         fleet->nodes[node].flushes = true;
         AWAIT(has_confirmed(node, revoked))
         restart_alone(node);
-        assert_true(node_grants_are_trusted(core(node)));
+        assert_true(node_grants_are_trusted(node_core_grants(core(node))));
         assert_false(admits_app(node));
         fleet->nodes[node].side = 0;
         fleet_run(fleet, 3 * SECOND);
@@ -429,10 +427,10 @@ TEST(test_a_confirmed_revocation_survives_a_power_cut) {
 
 TEST(test_a_lagging_peer_brings_back_no_grant) {
     const uint64_t granted = change_grant(CATALOG_GRANT_ADD);
-    AWAIT(node_grants_confirmed_by_all(core(1), granted))
+    AWAIT(node_grants_confirmed_by_all(node_core_grants(core(1)), granted))
     fleet->nodes[FIRST].side = 1;
     const uint64_t revoked = change_grant(CATALOG_GRANT_REMOVE);
-    AWAIT(node_grants_confirmed_by_all(core(1), revoked))
+    AWAIT(node_grants_confirmed_by_all(node_core_grants(core(1)), revoked))
     assert_false(has_confirmed(FIRST, revoked));
     fleet->nodes[GATEWAY].side = 1;
     fleet_stop(fleet, GATEWAY);
@@ -443,10 +441,10 @@ TEST(test_a_lagging_peer_brings_back_no_grant) {
         if (loses_store) { fleet_replace_data(fleet, GATEWAY); }
         fleet_run(fleet, 4 * SECOND);
         assert_int_equal(catalog_grant_count(fleet_catalog(fleet, GATEWAY)), 1);
-        assert_false(node_grants_are_known(core(GATEWAY)));
+        assert_false(node_grants_are_known(node_core_grants(core(GATEWAY))));
     }
     heal();
-    assert_true(node_grants_are_trusted(core(GATEWAY)));
+    assert_true(node_grants_are_trusted(node_core_grants(core(GATEWAY))));
     assert_false(admits_app(GATEWAY));
 }
 

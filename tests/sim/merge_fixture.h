@@ -6,7 +6,7 @@
 // See:        tests/sim/README.md "Fleets"
 #pragma once
 
-#include "controlplane/node/shards/node_split.h"
+#include "controlplane/node/node_core.h"
 #include "tests/sim/fleet.h"
 
 #define KEY(text) SLICE_LITERAL("\0\0\0\1" text)

@@ -8,8 +8,8 @@
 // finished flush.
 #include "tests/sim/node.h"
 
+#include "controlplane/node/node_core.h"
 #include "controlplane/node/node_limits.h"
-#include "controlplane/node/clock/node_skew.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"

@@ -5,7 +5,7 @@
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_settings.h"
-#include "controlplane/node/node_detour.h"
+#include "controlplane/node/node_core.h"
 #include "controlplane/node/node_operations.h"
 #include "controlplane/operations/operations_explain.h"
 #include "dataplane/obs/log.h"

@@ -321,7 +321,8 @@ TEST(test_the_clock_does_not_run_away) {
         struct hlc_clock *hlc = node_core_hlc(node);
         struct replica_slot slot;
         hlc_adopt(hlc, last);
-        for (admitted = 0; admitted < 1000 && node_core__may_stamp(node, KEYSPACE, &slot) == NULL;
+        for (admitted = 0;
+             admitted < 1000 && node_stamps_admit(node_core_stamps(node), KEYSPACE, &slot) == NULL;
              admitted++) {
             last = hlc_now_in_slot(hlc, node_core_wall_us(node), slot.number);
         }

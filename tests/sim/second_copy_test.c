@@ -5,7 +5,7 @@
 // `second_copy_test SEED` runs one seed, and logs what the nodes do.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_settings.h"
-#include "controlplane/node/shards/node_split.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/prng.h"

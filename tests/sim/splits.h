@@ -7,7 +7,7 @@
 // See:        tests/sim/README.md "Splits"
 #pragma once
 
-#include "controlplane/node/shards/node_split.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/base/prng.h"
 #include "tests/sim/node.h"
 

@@ -9,7 +9,7 @@
 
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_settings.h"
-#include "controlplane/node/shards/node_split.h"
+#include "controlplane/node/node_core.h"
 #include "tests/sim/fleet_recovery.h"
 
 #include <setjmp.h>

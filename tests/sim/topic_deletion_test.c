@@ -2,7 +2,7 @@
 // Topic deletion on simulated nodes, with something happening between its steps.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/cleanup/node_cleanup.h"
-#include "controlplane/node/shards/node_split.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "tests/lib/test.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/sim/wall_clocks.h"
 
-#include "controlplane/node/clock/node_clock.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/base/checksum.h"
 #include "tests/sim/world.h"
 

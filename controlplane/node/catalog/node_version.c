@@ -18,8 +18,10 @@
 //
 // Below CLUSTER_VERSION_MIN, every node runs these steps by itself until one of them succeeds.
 
-#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/catalog/node_version.h"
+
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
 
 #include <string.h>
 
@@ -30,48 +32,77 @@
 #define RETRY_NS        UINT64_C(200000000)
 #define OVERDUE_NS      UINT64_C(500000000)
 
+// The node's own attempts to raise the cluster to CLUSTER_VERSION_MIN.
+struct node_migration {
+    struct node_upgrade_call call;
+    uint64_t due_ns;      // of the next attempt
+    uint64_t overdue_ns;  // from then on, a node that has not answered counts as missing
+    uint32_t missing_count;
+    struct node_id missing[CATALOG_RAISE_NODES_MAX];
+};
+
+struct node_version {
+    struct node_version_config config;
+    struct router *router;
+    uint32_t cluster_version;  // of the catalogue, as far as it is known here and durable
+    struct node_versions versions_kept;
+    struct node_versions versions_wanted;
+    struct node_upgrade_call *upgrade;  // under way here, or NULL
+    struct router_call upgrade_call;
+    struct buf upgrade_payload;
+    struct node_migration migration;
+};
+
+static void on_time(void *ctx);
+
 static uint32_t larger(uint32_t a, uint32_t b) {
     return a > b ? a : b;
 }
 
-void node_core__version_init(struct node_core *self) {
-    const struct node_core_config *config = &self->config;
+struct node_version *node_version_create(const struct node_version_config *config) {
+    struct node_version *self = mem_alloc(sizeof(*self));
+    self->config = *config;
     self->versions_kept = (struct node_versions){
         .needed = larger(config->needed_version, config->cluster_version),
         .known = config->cluster_version,
     };
     self->versions_wanted = self->versions_kept;
     self->cluster_version = self->versions_kept.known;
+    buf_init(&self->upgrade_payload, 1 << 12);
+    node_task_bind(config->task, on_time, self);
+    return self;
 }
 
-void node_core__version_learn(struct node_core *self) {
-    const uint32_t version = catalog_cluster_version(self->catalog);
+void node_version_set_router(struct node_version *self, struct router *router) {
+    self->router = router;
+}
+
+void node_version_learn(struct node_version *self) {
+    const uint32_t version = catalog_cluster_version(self->config.catalog);
     if (version <= self->versions_wanted.known) { return; }
     self->versions_wanted.known = version;
     self->versions_wanted.needed = larger(self->versions_wanted.needed, version);
 }
 
-bool node_core_versions_wanted(const struct node_core *self, struct node_versions *out) {
+bool node_version_wanted(const struct node_version *self, struct node_versions *out) {
     *out = self->versions_wanted;
     return out->needed != self->versions_kept.needed || out->known != self->versions_kept.known;
 }
 
-void node_core_versions_kept(struct node_core *self, struct node_versions kept) {
+void node_version_kept(struct node_version *self, struct node_versions kept) {
     ASSERT(kept.needed >= self->versions_kept.needed && kept.known >= self->versions_kept.known);
     ASSERT(kept.needed >= kept.known);
     self->versions_kept = kept;
     // What the catalog asked for may have been skipped under the old version.
-    self->catalog_dirty |= kept.known > self->cluster_version;
-    const bool was_migrating = node_core_is_migrating(self);
+    if (kept.known > self->cluster_version) { node_catalog_mark_dirty(self->config.group); }
     self->cluster_version = kept.known;
-    if (was_migrating && !node_core_is_migrating(self)) { node_core__open_shards(self); }
 }
 
-uint32_t node_core_cluster_version(const struct node_core *self) {
-    return self->cluster_version;
+const uint32_t *node_version_in_use(const struct node_version *self) {
+    return &self->cluster_version;
 }
 
-bool node_core_is_migrating(const struct node_core *self) {
+bool node_version_is_migrating(const struct node_version *self) {
     return self->cluster_version < CLUSTER_VERSION_MIN;
 }
 
@@ -79,21 +110,22 @@ bool node_core_is_migrating(const struct node_core *self) {
 
 // Message: u8 is_reply, u32 version. Asked: what the node is to prepare for, 0 = nothing. Answered:
 // what it speaks, and u32 what it has prepared for.
-static void send_version(struct node_core *self, struct node_id to, bool reply, uint32_t version) {
-    struct codec_writer w = codec_rewrite(&self->scratch);
+static void send_version(struct node_version *self, struct node_id to, bool reply,
+                         uint32_t version) {
+    struct codec_writer w = codec_rewrite(self->config.scratch);
     codec_put_u8(&w, reply);
     codec_put_u32(&w, version);
     if (reply) { codec_put_u32(&w, self->versions_kept.needed); }
     ASSERT(w.status == STATUS_OK);
-    env_send(self->config.env, to, PEER_VERSION, buf_slice(&self->scratch));
+    env_send(self->config.env, to, PEER_VERSION, buf_slice(self->config.scratch));
 }
 
-static void prepare(struct node_core *self, uint32_t version) {
+static void prepare(struct node_version *self, uint32_t version) {
     if (version > self->config.spoken_version) { return; }
     self->versions_wanted.needed = larger(self->versions_wanted.needed, version);
 }
 
-static void take_answer(struct node_core *self, struct node_id from, uint32_t spoken,
+static void take_answer(struct node_version *self, struct node_id from, uint32_t spoken,
                         uint32_t prepared) {
     struct node_upgrade_call *call = self->upgrade;
     for (uint32_t i = 0; call != NULL && i < call->node_count; i++) {
@@ -101,11 +133,12 @@ static void take_answer(struct node_core *self, struct node_id from, uint32_t sp
         if (!node_id_equal(node->id, from)) { continue; }
         node->spoken = spoken;
         node->prepared = prepared;
-        node_core__schedule(self, NODE_TASK_VERSION, TIMER_AT_ONCE);
+        node_task_schedule(self->config.task, TIMER_AT_ONCE);
     }
 }
 
-enum status node_core__on_version(struct node_core *self, struct node_id from, struct slice body) {
+enum status node_version_on_message(struct node_version *self, struct node_id from,
+                                    struct slice body) {
     struct codec_reader r;
     codec_reader_init(&r, body);
     const bool reply = codec_get_u8(&r) != 0;
@@ -124,17 +157,17 @@ enum status node_core__on_version(struct node_core *self, struct node_id from, s
 
 // --- Raising
 
-static void finish(struct node_core *self, enum status status, struct slice text) {
+static void finish(struct node_version *self, enum status status, struct slice text) {
     struct node_upgrade_call *call = self->upgrade;
     self->upgrade = NULL;
-    if (node_core_is_migrating(self)) {
+    if (node_version_is_migrating(self)) {
         self->migration.due_ns = env_now(self->config.env) + RETRY_NS;
-        node_core__schedule(self, NODE_TASK_VERSION, self->migration.due_ns);
+        node_task_schedule(self->config.task, self->migration.due_ns);
     }
     if (call != &self->migration.call) { call->done(call, status, text); }
 }
 
-static void stop_own_attempt(struct node_core *self) {
+static void stop_own_attempt(struct node_version *self) {
     if (self->upgrade != &self->migration.call) { return; }
     if (self->upgrade->step == NODE_UPGRADE_RAISE) {
         router_cancel(self->router, &self->upgrade_call);
@@ -155,43 +188,44 @@ static void add_node(struct node_upgrade_call *call, struct node_id id) {
 }
 
 // All that stand in the catalogue, and founding members that do not yet.
-static void add_nodes(const struct node_core *self, struct node_upgrade_call *call) {
-    for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
-        const struct catalog_node *node = catalog_node_at(self->catalog, i);
+static void add_nodes(const struct node_version *self, struct node_upgrade_call *call) {
+    for (uint32_t i = 0; i < catalog_node_count(self->config.catalog); i++) {
+        const struct catalog_node *node = catalog_node_at(self->config.catalog, i);
         if (node->state != CATALOG_NODE_DECOMMISSIONED) { add_node(call, node->id); }
     }
     struct node_id voters[SHARD_REPLICAS_MAX];
-    const uint32_t count = node_core__group(self, voters);
+    const uint32_t count = node_catalog_voters(self->config.group, voters);
     for (uint32_t i = 0; i < count; i++) {
         add_node(call, voters[i]);
     }
 }
 
-enum status node_core_upgrade(struct node_core *self, struct node_upgrade_call *call) {
+enum status node_version_upgrade(struct node_version *self, struct node_upgrade_call *call) {
     stop_own_attempt(self);
     if (self->upgrade != NULL) { return STATUS_FAILED_PRECONDITION; }
     call->version =
-        node_core_is_migrating(self) ? CLUSTER_VERSION_MIN : self->config.spoken_version;
+        node_version_is_migrating(self) ? CLUSTER_VERSION_MIN : self->config.spoken_version;
     self->migration.overdue_ns = env_now(self->config.env) + OVERDUE_NS;
     call->step = NODE_UPGRADE_ASK;
     call->node_count = 0;
     call->deadline_ns = env_now(self->config.env) + ASK_NS;
     add_nodes(self, call);
     self->upgrade = call;
-    node_core__schedule(self, NODE_TASK_VERSION, TIMER_AT_ONCE);
+    node_task_schedule(self->config.task, TIMER_AT_ONCE);
     return STATUS_OK;
 }
 
 static void raised(struct router_call *router, const struct router_result *result) {
-    struct node_core *self =
-        (struct node_core *)(void *)((char *)router - offsetof(struct node_core, upgrade_call));
+    struct node_version *self =
+        (struct node_version *)(void *)((char *)router -
+                                        offsetof(struct node_version, upgrade_call));
     struct catalog_result decoded = {0};
     const bool told =
         result->payload.size > 0 && catalog_result_decode(result->payload, &decoded) == STATUS_OK;
     finish(self, result->status, told && decoded.detail.size > 0 ? decoded.detail : result->detail);
 }
 
-static void raise_version(struct node_core *self, uint64_t now_ns) {
+static void raise_version(struct node_version *self, uint64_t now_ns) {
     struct node_upgrade_call *call = self->upgrade;
     struct catalog_raise_version command = {.cluster_version = call->version};
     for (uint32_t i = 0; i < call->node_count; i++) {
@@ -211,20 +245,20 @@ static void raise_version(struct node_core *self, uint64_t now_ns) {
 }
 
 // Asks again who is not there yet; true when all are.
-static bool ask_nodes(struct node_core *self, struct node_upgrade_call *call) {
+static bool ask_nodes(struct node_version *self, struct node_upgrade_call *call) {
     const bool preparing = call->step == NODE_UPGRADE_PREPARE;
     uint32_t missing = 0;
     for (uint32_t i = 0; i < call->node_count; i++) {
         struct node_upgrade_node *node = &call->nodes[i];
         if (node->left_out) { continue; }
-        if (node_id_equal(node->id, self->config.self.id)) {
+        if (node_id_equal(node->id, self->config.self)) {
             if (preparing) { prepare(self, call->version); }
             node->spoken = self->config.spoken_version;
             node->prepared = self->versions_kept.needed;
         }
         node->lacks = (preparing ? node->prepared : node->spoken) < call->version;
         missing += node->lacks;
-        if (node->lacks && !node_id_equal(node->id, self->config.self.id)) {
+        if (node->lacks && !node_id_equal(node->id, self->config.self)) {
             send_version(self, node->id, false, preparing ? call->version : 0);
         }
     }
@@ -232,7 +266,7 @@ static bool ask_nodes(struct node_core *self, struct node_upgrade_call *call) {
 }
 
 // Each attempt asks all nodes again, so the list changes only once they have had time to answer.
-static void note_missing(struct node_core *self, const struct node_upgrade_call *call) {
+static void note_missing(struct node_version *self, const struct node_upgrade_call *call) {
     struct node_migration *migration = &self->migration;
     migration->missing_count = 0;
     for (uint32_t i = 0; i < call->node_count; i++) {
@@ -242,36 +276,38 @@ static void note_missing(struct node_core *self, const struct node_upgrade_call 
     }
 }
 
-uint32_t node_core_migration_waits_for(const struct node_core *self,
-                                       struct node_id out[CATALOG_RAISE_NODES_MAX]) {
+uint32_t node_version_waits_for(const struct node_version *self,
+                                struct node_id out[CATALOG_RAISE_NODES_MAX]) {
     const uint32_t count =
         self->versions_wanted.known < CLUSTER_VERSION_MIN ? self->migration.missing_count : 0;
     memcpy(out, self->migration.missing, count * sizeof(*out));
     return count;
 }
 
-static void migrate(struct node_core *self, uint64_t now_ns) {
+static void migrate(struct node_version *self, uint64_t now_ns) {
     if (self->versions_wanted.known >= CLUSTER_VERSION_MIN) {
         stop_own_attempt(self);
         return;
     }
     if (self->upgrade != NULL) { return; }
-    if (node_core_is_rebuilding(self)) { self->migration.due_ns = now_ns + RETRY_NS; }
+    if (self->config.is_rebuilding(self->config.ctx)) {
+        self->migration.due_ns = now_ns + RETRY_NS;
+    }
     if (now_ns < self->migration.due_ns) {
-        node_core__schedule(self, NODE_TASK_VERSION, self->migration.due_ns);
+        node_task_schedule(self->config.task, self->migration.due_ns);
         return;
     }
-    const enum status st = node_core_upgrade(self, &self->migration.call);
+    const enum status st = node_version_upgrade(self, &self->migration.call);
     ASSERT(st == STATUS_OK);
 }
 
-void node_core__version_on_time(void *ctx) {
-    struct node_core *self = ctx;
+static void on_time(void *ctx) {
+    struct node_version *self = ctx;
     const uint64_t now_ns = env_now(self->config.env);
     migrate(self, now_ns);
     struct node_upgrade_call *call = self->upgrade;
     if (call == NULL || call->step == NODE_UPGRADE_RAISE) { return; }
-    node_core__schedule(self, NODE_TASK_VERSION, now_ns + ASK_INTERVAL_NS);
+    node_task_schedule(self->config.task, now_ns + ASK_INTERVAL_NS);
     const bool are_ready = ask_nodes(self, call);
     if (are_ready || now_ns >= self->migration.overdue_ns) { note_missing(self, call); }
     if (are_ready) {
@@ -281,14 +317,19 @@ void node_core__version_on_time(void *ctx) {
         }
         call->step = NODE_UPGRADE_PREPARE;
         call->deadline_ns = now_ns + PREPARE_NS;
-        node_core__schedule(self, NODE_TASK_VERSION, now_ns);
+        node_task_schedule(self->config.task, now_ns);
     } else if (now_ns >= call->deadline_ns) {
         finish(self, STATUS_FAILED_PRECONDITION, SLICE_EMPTY);
     }
 }
 
-void node_core__version_end(struct node_core *self) {
+void node_version_stop(struct node_version *self) {
     if (self->upgrade == NULL) { return; }
     ASSERT(self->upgrade->step != NODE_UPGRADE_RAISE);  // the router's end has ended it
     finish(self, STATUS_CANCELLED, SLICE_EMPTY);
+}
+
+void node_version_destroy(struct node_version *self) {
+    buf_deinit(&self->upgrade_payload);
+    mem_free(self);
 }

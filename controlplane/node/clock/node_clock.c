@@ -17,9 +17,9 @@
 
 #include "controlplane/node/clock/node_clock.h"
 
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_detour.h"
+#include "controlplane/node/clock/node_clock_internal.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
@@ -27,68 +27,61 @@
 #define IDLE_MARK_US UINT64_C(60000000)
 enum { MARK_PART = 4, MARK_OF = 5, LEADING_MARGIN_DIVISOR = 8, STAMP_NEAR_US = 16 };
 
-static uint64_t outer_now(const struct node_core *self) {
-    return self->outer->monotonic_ns(self->outer->ctx);
+static uint64_t outer_now(const struct node_clock *self) {
+    return env_now(self->config.env);
 }
 
-static uint64_t core_now(void *ctx) {
-    return outer_now(ctx);
-}
-
-static uint64_t core_random(void *ctx) {
-    const struct env *outer = ((struct node_core *)ctx)->outer;
-    return env_random(outer);
-}
-
-static void note_step(struct node_core *self, uint64_t now_ns) {
+static void note_step(struct node_clock *self, uint64_t now_ns) {
     MARK("node.clock.stepped");
     metrics_count(METRIC_clock_jumps_total, NULL);
     hlc_skew_forget(&self->skew, now_ns);
     self->skew_dirty = true;
-    if (self->support.next_request_ns > now_ns) { self->support.next_request_ns = now_ns; }
+    if (self->config.support->next_request_ns > now_ns) {
+        self->config.support->next_request_ns = now_ns;
+    }
 }
 
-static void publish_time(struct node_core *self) {
-    self->support.wall_shift_us = (int64_t)(self->time.time_us - self->time.wall_us);
-    self->hlc.lag_us = hlc_time_lag_us(&self->time);
+static void publish_time(struct node_clock *self) {
+    self->config.support->wall_shift_us = (int64_t)(self->time.time_us - self->time.wall_us);
+    self->config.hlc->lag_us = hlc_time_lag_us(&self->time);
     // Until the peers had time to answer, any of their clocks may be far ahead.
-    self->hlc.in_doubt =
+    self->config.hlc->in_doubt =
         !self->time.was_confirmed &&
         (!self->skew.settled || hlc_time_doubt_us(&self->time) > self->config.clock_doubt_us);
 }
 
-static uint64_t core_wall(void *ctx) {
-    struct node_core *self = ctx;
+uint64_t node_clock_wall_us(struct node_clock *self) {
     const uint64_t now_ns = outer_now(self);
-    const bool stepped = hlc_time_read(&self->time, now_ns, env_wall_us(self->outer));
+    const bool stepped = hlc_time_read(&self->time, now_ns, env_wall_us(self->config.env));
     if (stepped) { note_step(self, now_ns); }
     if (!self->time.confirmed) { publish_time(self); }
     return self->time.time_us;
 }
 
-static uint64_t mark_margin_us(const struct node_core *self) {
+static uint64_t mark_margin_us(const struct node_clock *self) {
     return self->config.clock_lead_us_max / MARK_OF * MARK_PART;
 }
 
-static void release_mark(struct node_core *self) {
+static void release_mark(struct node_clock *self) {
     struct node_clock_mark *mark = &self->mark;
-    const struct hlc_ts now = hlc_peek(&self->hlc, self->time.time_us);
+    const struct hlc_ts now = hlc_peek(self->config.hlc, self->time.time_us);
     const bool reached = hlc_wall_us(mark->withheld) <= hlc_wall_us(now) + mark_margin_us(self);
     const bool alone = self->time.confirmed && self->skew.verdict.node_count == 1;
     if (!reached && !alone && !MUTANT(MARK_UNCHECKED)) { return; }
-    hlc_adopt(&self->hlc, mark->withheld);
+    hlc_adopt(self->config.hlc, mark->withheld);
     mark->covered = hlc_larger(mark->covered, mark->withheld);
     mark->withheld = HLC_ZERO;
 }
 
-static void note_jump(struct node_core *self, uint64_t before_us) {
+static void note_jump(struct node_clock *self, uint64_t before_us) {
     if (self->config.clock_floor.v == 0 || self->time.time_us <= before_us) { return; }
-    self->retain.jump_us += self->time.time_us - before_us;
-    self->retain.jumped_ns = outer_now(self);
+    self->jump_us += self->time.time_us - before_us;
+    self->jumped_ns = outer_now(self);
 }
 
-void node_core__clock_judge(struct node_core *self) {
-    const uint64_t before_us = core_wall(self);  // first, since a step voids the measurements
+void node_clock__judge(struct node_clock *self) {
+    const uint64_t before_us =
+        node_clock_wall_us(self);  // first, since a step voids the measurements
     const uint64_t now_ns = outer_now(self);
     self->skew_state = hlc_skew_judge(&self->skew, now_ns);
     const bool lagged = !self->time.was_confirmed;
@@ -102,100 +95,93 @@ void node_core__clock_judge(struct node_core *self) {
     }
 }
 
-struct node_clock_status node_core_clock_status(const struct node_core *self) {
+struct node_clock_status node_clock_status(const struct node_clock *self) {
     return (struct node_clock_status){.confirmed = self->time.confirmed,
-                                      .in_doubt = self->hlc.in_doubt && self->skew.settled};
+                                      .in_doubt = self->config.hlc->in_doubt && self->skew.settled};
 }
 
-bool node_core_clock_trust(struct node_core *self) {
-    node_core__skew_turn(self, true);
+bool node_clock_trust(struct node_clock *self) {
+    node_skew_turn(self, true);
     if (self->skew_state == HLC_SKEW_QUARANTINED) { return false; }
     const uint64_t before_us = self->time.time_us;
     hlc_time_trust(&self->time);
     note_jump(self, before_us);
-    node_core__skew_turn(self, true);
+    node_skew_turn(self, true);
     return true;
 }
 
-uint64_t node_core_certificate_time_us(struct node_core *self) {
-    (void)core_wall(self);
+uint64_t node_clock_certificate_time_us(struct node_clock *self) {
+    (void)node_clock_wall_us(self);
     return self->time.was_confirmed ? self->time.time_us : self->time.wall_us;
 }
 
-uint64_t node_core_machine_time_us(const struct node_core *self) {
-    return env_wall_us(self->outer);
+uint64_t node_clock_epoch_time_us(struct node_clock *self) {
+    // One wrong clock must not put all later epochs into the future. But until it is confirmed, the
+    // node's time may be that of old files, which would order the epoch too early.
+    return self->time.was_confirmed ? node_clock_wall_us(self) : env_wall_us(self->config.env);
 }
 
-void node_core__clock_init(struct node_core *self) {
-    self->outer = self->config.env;
-    self->env = (struct env){self,
-                             core_now,
-                             core_wall,
-                             core_random,
-                             node_core__send,
-                             &self->cluster_version,
-                             node_core__is_crowded,
-                             node_core__queue};
-    self->config.env = &self->env;
+uint64_t node_clock_recent_jump_us(const struct node_clock *self, uint64_t period_us) {
+    return (outer_now(self) - self->jumped_ns) / 1000 < period_us ? self->jump_us : 0;
+}
+
+struct node_clock *node_clock_create(const struct node_clock_config *config) {
+    struct node_clock *self = mem_alloc(sizeof(*self));
+    self->config = *config;
     const struct hlc_ts found = self->config.clock_floor;
     const uint64_t margin_us = mark_margin_us(self);
     self->mark = (struct node_clock_mark){.stored = found, .withheld = found};
-    hlc_time_init(&self->time, outer_now(self), env_wall_us(self->outer),
+    hlc_time_init(&self->time, outer_now(self), env_wall_us(self->config.env),
                   hlc_wall_us(found) > margin_us ? hlc_wall_us(found) - margin_us : 0);
     release_mark(self);
+    node_skew__init(self);
+    return self;
+}
+
+void node_clock_destroy(struct node_clock *self) {
+    mem_free(self);
 }
 
 // Reads on from where the wall clock was read last, since reading it again may take note of a step.
 // A microsecond less than that, for it was rounded: no event may lie beyond what the next message
 // will carry.
-static struct hlc_ts trace_now(void *ctx) {
-    const struct node_core *self = ctx;
+struct hlc_ts node_clock_trace_now(void *ctx) {
+    const struct node_clock *self = ctx;
     const struct hlc_time *clock = &self->time;
     const uint64_t now_ns = outer_now(self);
     const uint64_t elapsed_us = now_ns > clock->read_ns ? (now_ns - clock->read_ns) / 1000 : 0;
     const uint64_t wall_us = clock->time_us + elapsed_us;
-    return hlc_larger(self->hlc.last, hlc_from_wall(wall_us > 0 ? wall_us - 1 : 0));
+    return hlc_larger(self->config.hlc->last, hlc_from_wall(wall_us > 0 ? wall_us - 1 : 0));
 }
 
 // A stamp that is further ahead came from the wall clock, which the next message carries anyway.
-uint64_t node_core_log_hlc(void *core, uint64_t stamped) {
-    struct node_core *self = core;
+uint64_t node_clock_log_hlc(struct node_clock *self, uint64_t stamped) {
     const struct hlc_ts stamp = {stamped};
-    if (hlc_before(stamp, hlc_add_us(self->hlc.last, STAMP_NEAR_US))) {
-        hlc_adopt(&self->hlc, stamp);
+    if (hlc_before(stamp, hlc_add_us(self->config.hlc->last, STAMP_NEAR_US))) {
+        hlc_adopt(self->config.hlc, stamp);
     }
-    return hlc_larger(trace_now(self), (struct hlc_ts){1}).v;
+    return hlc_larger(node_clock_trace_now(self), (struct hlc_ts){1}).v;
 }
 
-void node_core__trace_init(struct node_core *self) {
-    if (self->config.trace_events == 0) { return; }
-    self->trace = trace_create(self->config.trace_events, (struct trace_clock){self, trace_now});
-}
-
-uint64_t node_core_wall_us(struct node_core *self) {
-    return env_wall_us(&self->env);
-}
-
-struct hlc_ts node_core_clock_mark(const struct node_core *self) {
+struct hlc_ts node_clock_mark(const struct node_clock *self) {
     return self->mark.stored;
 }
 
-bool node_core_clock_wanted(struct node_core *self, struct hlc_ts *out_mark) {
+bool node_clock_mark_wanted(struct node_clock *self, uint64_t calls, struct hlc_ts *out_mark) {
     // A clock that is wrong must not be remembered.
     if (self->skew.state == HLC_SKEW_QUARANTINED) { return false; }
     struct node_clock_mark *mark = &self->mark;
-    const uint64_t calls = router_stats(self->router).calls;
     // Without a mark now and then, the next boot would take idleness for downtime.
     const bool stale =
         self->time.time_us > hlc_wall_us(mark->covered) + IDLE_MARK_US && !MUTANT(IDLE_MARK);
-    struct hlc_ts used = self->hlc.last;
+    struct hlc_ts used = self->config.hlc->last;
     if (calls != mark->calls || stale) {
-        used = hlc_peek(&self->hlc, env_wall_us(&self->env));
+        used = hlc_peek(self->config.hlc, node_clock_wall_us(self));
         mark->calls = calls;
     }
     // No clock drives an HLC this far ahead, but each boot of a crash loop would add the margin.
     const uint64_t believed_us = self->time.time_us + 2 * self->config.clock_lead_us_max;
-    const bool leads = hlc_wall_us(used) > believed_us + self->hlc.lag_us;
+    const bool leads = hlc_wall_us(used) > believed_us + self->config.hlc->lag_us;
     const uint64_t margin_us = mark_margin_us(self) / (leads ? LEADING_MARGIN_DIVISOR : 1);
     if (!hlc_before(mark->covered, hlc_add_us(used, margin_us / 2))) { return false; }
     mark->covering = hlc_add_us(used, margin_us);
@@ -204,7 +190,7 @@ bool node_core_clock_wanted(struct node_core *self, struct hlc_ts *out_mark) {
     return hlc_before(*out_mark, HLC_MAX);
 }
 
-void node_core_clock_kept(struct node_core *self, struct hlc_ts mark) {
+void node_clock_mark_kept(struct node_clock *self, struct hlc_ts mark) {
     self->mark.stored = hlc_larger(self->mark.stored, mark);
     self->mark.covered = hlc_larger(self->mark.covered, self->mark.covering);
 }

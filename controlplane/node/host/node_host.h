@@ -7,6 +7,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog.h"
+#include "controlplane/node/host/node_heard.h"
 #include "controlplane/operations/operations.h"
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_table.h"
@@ -97,22 +98,6 @@ void node_core__widen_receipts(struct node_core *self, struct replica *replica,
 bool node_host_home_lags(struct node_core *core, uint32_t keyspace, uint64_t lag_us_max);
 
 // --- Peers
-// What a node knows of a peer's catalog.
-// Invariants: `version` never decreases.
-
-#define NODE_HEARD_NS UINT64_C(1000000000)  // a change waits for the nodes heard this recently
-
-struct node_heard {
-    struct node_id node;
-    uint64_t version;
-    bool settled;            // as new as what its leader had committed
-    uint64_t heard_ns;       // when it was last heard
-    uint64_t delta_version;  // that the latest delta for it leads to
-    uint64_t delta_due_ns;   // until then that delta is on its way
-    uint64_t grants_synced;  // see struct node_grants
-    uint64_t awaited;        // its version at awaited_ns; replaced once this node has caught up
-    uint64_t awaited_ns;
-};
 
 const struct node_heard *node_host_heard(const struct node_core *core, uint32_t *out_count);
 // Returns the fault and free space of this node, or what another has last reported; all zero

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Feeds each finished second of txn/heat to the operations, and searches each hot shard for a split
 // key. node_split.c carries out the split; this file then transfers the right half.
+#include "controlplane/node/shards/node_load.h"
+
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_settings.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_operations.h"
+#include "controlplane/node/shards/node_split.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -33,8 +34,8 @@ struct hot {
 };
 
 struct node_load {
-    struct node_core *core;
-    struct operations *operations;
+    struct node_lane *lane;
+    struct node_load_config config;
     struct operations_history *history;
     uint64_t second;  // the next to be measured
     uint32_t hot_count;
@@ -48,31 +49,27 @@ struct node_load {
     struct metric *shares[CATALOG_KEYSPACES_MAX];  // of cross-shard commits; may be NULL
 };
 
-bool node_core__measures_load(const struct node_core *core) {
-    return core->heat != NULL;
-}
-
 static uint64_t busy_ns(const struct node_load *self) {
-    return catalog_setting(self->core->catalog, CATALOG_KEY_RANGES_BUSY_MS) * MS;
+    return catalog_setting(self->config.catalog, CATALOG_KEY_RANGES_BUSY_MS) * MS;
 }
 
 // --- Hot shards
 
 static bool is_hot(const struct node_load *self, const struct shard_descriptor *shard) {
-    if (!operations_is_prominent(self->operations, shard->id)) { return false; }
-    const struct operations_usage usage = operations_usage_of(self->operations, shard);
-    return usage.known && usage.load >= operations_hot_load(self->operations);
+    if (!operations_is_prominent(self->config.operations, shard->id)) { return false; }
+    const struct operations_usage usage = operations_usage_of(self->config.operations, shard);
+    return usage.known && usage.load >= operations_hot_load(self->config.operations);
 }
 
 // Returns NULL if the shard has cooled down, changed its range or lost its leadership.
 static const struct shard_descriptor *still_hot(const struct node_load *self,
                                                 const struct hot *hot) {
-    const struct shard_descriptor *shard = catalog_shard(self->core->catalog, hot->shard);
+    const struct shard_descriptor *shard = catalog_shard(self->config.catalog, hot->shard);
     return shard != NULL && shard->epoch == hot->epoch && is_hot(self, shard) ? shard : NULL;
 }
 
 static void forget(struct node_load *self, struct hot *hot) {
-    heat_search_stop(self->core->heat, hot->search);
+    heat_search_stop(self->lane->heat, hot->search);
     bytes_unref(hot->key);
     *hot = self->hot[--self->hot_count];
 }
@@ -84,7 +81,7 @@ static void track(struct node_load *self, const struct shard_descriptor *shard, 
     if (self->hot_count == NODE_HOT_SHARDS_MAX) { return; }
     self->hot[self->hot_count++] =
         (struct hot){shard->id, shard->epoch, now_ns, now_ns,
-                     .search = heat_search_start(self->core->heat, shard->id)};
+                     .search = heat_search_start(self->lane->heat, shard->id)};
 }
 
 static void update_hot_shards(struct node_load *self, uint64_t now_ns) {
@@ -99,9 +96,9 @@ static void update_hot_shards(struct node_load *self, uint64_t now_ns) {
         }
     }
     struct shard_id prominent[OPERATIONS_PROMINENT_MAX];
-    const uint32_t count = operations_prominent(self->operations, prominent);
+    const uint32_t count = operations_prominent(self->config.operations, prominent);
     for (uint32_t i = 0; i < count; i++) {
-        const struct shard_descriptor *shard = catalog_shard(self->core->catalog, prominent[i]);
+        const struct shard_descriptor *shard = catalog_shard(self->config.catalog, prominent[i]);
         if (shard != NULL && is_hot(self, shard)) { track(self, shard, now_ns); }
     }
 }
@@ -109,10 +106,11 @@ static void update_hot_shards(struct node_load *self, uint64_t now_ns) {
 // Returns why the shard cannot split now, or NULL if it can.
 static const char *obstacle(const struct node_load *self, const struct hot *hot,
                             const struct shard_descriptor *shard) {
-    const struct catalog *catalog = self->core->catalog;
+    const struct catalog *catalog = self->config.catalog;
     if (hot->verdict == HEAT_HOT_KEY) { return "hot_key"; }
     if (hot->verdict == HEAT_SEQUENTIAL) { return "sequential"; }
-    if (hot->verdict == HEAT_SPANNING || operations_blocks_split(self->operations, shard->id)) {
+    if (hot->verdict == HEAT_SPANNING ||
+        operations_blocks_split(self->config.operations, shard->id)) {
         return "spanning";
     }
     if (!catalog_setting(catalog, CATALOG_KEY_SPLITS) ||
@@ -120,9 +118,9 @@ static const char *obstacle(const struct node_load *self, const struct hot *hot,
         return "disabled";
     }
     if (catalog_shard_count(catalog) >= CATALOG_SPLIT_SHARDS_MAX) { return "shard_limit"; }
-    const struct replica *replica = replica_table_find(self->core->table, shard->id);
+    const struct replica *replica = replica_table_find(self->lane->table, shard->id);
     struct err err;
-    if (replica == NULL || !node_core__can_split(self->core, replica) ||
+    if (replica == NULL || !node_splits_are_allowed(self->lane->splits, replica) ||
         replica_may_split(replica, &err) != STATUS_OK) {
         return "changing";
     }
@@ -132,19 +130,18 @@ static const char *obstacle(const struct node_load *self, const struct hot *hot,
         command_key_check(bytes_slice(hot->key), &err) != STATUS_OK) {
         return "observing";
     }
-    if (operations_spare_voter(self->operations, shard).v == 0) { return "no_spare_node"; }
+    if (operations_spare_voter(self->config.operations, shard).v == 0) { return "no_spare_node"; }
     return hot->round_ns - hot->since_ns >= busy_ns(self) ? NULL : "observing";
 }
 
-uint32_t node_core_hot_shards(const struct node_core *core,
+uint32_t node_load_hot_shards(const struct node_load *self,
                               struct node_hot_shard out[NODE_HOT_SHARDS_MAX]) {
-    const struct node_load *self = core->load;
     uint32_t count = 0;
     for (uint32_t i = 0; i < self->hot_count; i++) {
         const struct shard_descriptor *shard = still_hot(self, &self->hot[i]);
         if (shard == NULL) { continue; }
         const char *reason = obstacle(self, &self->hot[i], shard);
-        const uint32_t load = operations_usage_of(self->operations, shard).load;
+        const uint32_t load = operations_usage_of(self->config.operations, shard).load;
         out[count++] = (struct node_hot_shard){
             shard, (uint32_t)min_u64(load / OPERATIONS_LOAD_PER_PERCENT, 100),
             reason != NULL ? reason : "observing", bytes_slice(self->hot[i].key)};
@@ -154,18 +151,17 @@ uint32_t node_core_hot_shards(const struct node_core *core,
 
 // --- Splits
 
-struct bytes *node_core__load_split_key(struct node_core *core, struct shard_id *out_shard,
-                                        struct node_id *out_to) {
-    struct node_load *self = core->load;
+struct bytes *node_load_split_key(struct node_load *self, struct shard_id *out_shard,
+                                  struct node_id *out_to) {
     // Until then, heartbeats may not show the load that the previous split has moved.
-    if (env_now(core->config.env) < self->transfer.deadline_ns) { return NULL; }
+    if (env_now(self->lane->env) < self->transfer.deadline_ns) { return NULL; }
     for (uint32_t i = 0; i < self->hot_count; i++) {
         struct hot *hot = &self->hot[i];
         const struct shard_descriptor *shard = still_hot(self, hot);
         if (shard == NULL || obstacle(self, hot, shard) != NULL) { continue; }
         hot->verdict = HEAT_UNDECIDED;  // one attempt per round
         *out_shard = shard->id;
-        *out_to = operations_spare_voter(self->operations, shard);
+        *out_to = operations_spare_voter(self->config.operations, shard);
         return bytes_ref(hot->key);
     }
     return NULL;
@@ -174,26 +170,25 @@ struct bytes *node_core__load_split_key(struct node_core *core, struct shard_id 
 // The right half first has to elect this node.
 static void on_transfer_due(void *ctx) {
     struct node_load *self = ctx;
-    const uint64_t now_ns = env_now(self->core->config.env);
-    struct replica *replica = replica_table_find(self->core->table, self->transfer.shard);
+    const uint64_t now_ns = env_now(self->lane->env);
+    struct replica *replica = replica_table_find(self->lane->table, self->transfer.shard);
     if (replica == NULL || now_ns >= self->transfer.deadline_ns) { return; }
     if (!replica_is_ready(replica) || replica_transfer(replica, self->transfer.to) != STATUS_OK) {
-        timer_by(&self->core->timers, &self->transfer.timer, now_ns + TRANSFER_RETRY_NS);
+        timer_by(&self->lane->timers, &self->transfer.timer, now_ns + TRANSFER_RETRY_NS);
     }
 }
 
-void node_core__load_split_done(struct node_core *core, struct shard_id left, struct shard_id right,
-                                struct node_id to) {
-    struct node_load *self = core->load;
-    const uint64_t now_ns = env_now(core->config.env);
+void node_load_split_done(struct node_load *self, struct shard_id left, struct shard_id right,
+                          struct node_id to) {
+    const uint64_t now_ns = env_now(self->lane->env);
     MARK("node.split_by_load");
     LOG_INFO("node.split.by_load", LOG_U64("shard", left.v), LOG_U64("right", right.v),
              LOG_U64("to", to.v));
-    operations_note_load_split(self->operations, right);
+    operations_note_load_split(self->config.operations, right);
     self->transfer.shard = right;
     self->transfer.to = to;
     self->transfer.deadline_ns = now_ns + TRANSFER_TIMEOUT_NS;
-    timer_by(&core->timers, &self->transfer.timer, now_ns);
+    timer_by(&self->lane->timers, &self->transfer.timer, now_ns);
 }
 
 // --- Measuring
@@ -211,8 +206,8 @@ static void release_shares(struct node_load *self) {
 
 // Only keyspaces with commits have a series. The others are released once the new ones are held.
 static void publish_shares(struct node_load *self) {
-    const struct catalog *catalog = self->core->catalog;
-    const struct shard_map *map = catalog_shard_map(self->core->catalog);
+    const struct catalog *catalog = self->config.catalog;
+    const struct shard_map *map = catalog_shard_map(self->config.catalog);
     struct metric *shares[CATALOG_KEYSPACES_MAX] = {0};
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
         const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
@@ -220,7 +215,8 @@ static void publish_shares(struct node_load *self) {
         double crossing = 0;
         for (const struct shard_descriptor *shard = shard_map_next_of(map, keyspace->id, NULL);
              shard != NULL; shard = shard_map_next_of(map, keyspace->id, shard)) {
-            const struct operations_usage usage = operations_usage_of(self->operations, shard);
+            const struct operations_usage usage =
+                operations_usage_of(self->config.operations, shard);
             commits += usage.commits;
             crossing += usage.crossing;
         }
@@ -232,39 +228,39 @@ static void publish_shares(struct node_load *self) {
     memcpy(self->shares, shares, sizeof(shares));
 }
 
-void node_core__load_measure(struct node_core *core, uint64_t now_ns) {
-    struct node_load *self = core->load;
+void node_load_measure(struct node_load *self, uint64_t now_ns) {
     const uint64_t current = now_ns / SECOND;
-    if (!node_core__measures_load(core) || self->second == current) { return; }
+    if (self->lane->heat == NULL || self->second == current) { return; }
     if (current - self->second >= HEAT_SECONDS) { self->second = current - HEAT_SECONDS + 1; }
     for (; self->second < current; self->second++) {
         const struct heat_totals totals =
-            heat_of_second(core->heat, self->second, count_requests, self->operations);
+            heat_of_second(self->lane->heat, self->second, count_requests, self->config.operations);
         operations_measure(
-            self->operations,
+            self->config.operations,
             &(struct operations_second){self->second * SECOND, totals.busy_ns, totals.requests});
     }
     update_hot_shards(self, now_ns);
     publish_shares(self);
     // While the catalog catches up after a restart, old splits would look new.
-    if (node_core_is_current(core)) { operations_history_record(self->history); }
+    if (node_gossip_is_current(self->config.gossip)) { operations_history_record(self->history); }
 }
 
-const struct operations_history *node_core_load_history(const struct node_core *core) {
-    return node_core__measures_load(core) ? core->load->history : NULL;
+const struct operations_history *node_load_history(const struct node_load *self) {
+    return self->lane->heat != NULL ? self->history : NULL;
 }
 
-void node_core__load_create(struct node_core *core, struct operations *operations) {
+struct node_load *node_load_create(struct node_lane *lane, const struct node_load_config *config) {
     struct node_load *self = mem_alloc(sizeof(*self));
-    *self = (struct node_load){core, operations, operations_history_create(operations),
-                               .second = core->started_ns / SECOND,
-                               .transfer.timer = {.fire = on_transfer_due, .ctx = self}};
-    core->load = self;
+    self->lane = lane;
+    self->config = *config;
+    self->history = operations_history_create(config->operations);
+    self->second = config->started_ns / SECOND;
+    self->transfer.timer = (struct timer){.fire = on_transfer_due, .ctx = self};
+    return self;
 }
 
-void node_core__load_destroy(struct node_core *core) {
-    struct node_load *self = core->load;
-    timer_stop(&core->timers, &self->transfer.timer);
+void node_load_destroy(struct node_load *self) {
+    timer_stop(&self->lane->timers, &self->transfer.timer);
     while (self->hot_count > 0) {
         forget(self, &self->hot[0]);
     }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Completes the merges that the controller starts. Once a shard has ceded, its keys are unavailable
 // until the ABSORB, so that step needs neither the controller nor a catalog quorum.
+#include "controlplane/node/shards/node_merge.h"
+
 #include "controlplane/catalog/catalog_merge.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/shards/node_split.h"
 #include "controlplane/node/recovery/node_recovery.h"
+#include "controlplane/node/shards/node_replicas.h"
+#include "controlplane/node/shards/node_split.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -28,7 +30,9 @@ enum {
     PAYLOAD_SIZE_MAX = 2 * SHARD_KEY_SIZE_MAX,
 };
 
-struct node_absorb {
+struct node_merges {
+    struct node_lane *lane;
+    struct node_merges_config config;
     struct timer timer;
     struct router_call report;  // id 0 = not in flight
     struct buf payload;
@@ -39,16 +43,16 @@ struct node_absorb {
     struct buf renewal_payload;
     bool renewal_wanted;
     uint64_t renewal_due_ns;
-    struct shard_id *closed;  // see node_core__note_absorbed
+    struct shard_id *closed;  // see node_merges_note_absorbed
     uint32_t closed_count;
 };
 
-static uint64_t now_ns(const struct node_core *self) {
-    return env_now(self->config.env);
+static uint64_t now_ns(const struct node_merges *self) {
+    return env_now(self->lane->env);
 }
 
-void node_core__advance_merges_soon(struct node_core *self) {
-    timer_by(&self->timers, &self->absorb->timer, TIMER_AT_ONCE);
+void node_merges_advance_soon(struct node_merges *self) {
+    timer_by(&self->lane->timers, &self->timer, TIMER_AT_ONCE);
 }
 
 // The replicas and the catalog show whether a call has worked.
@@ -57,17 +61,17 @@ static void ignore_result(struct router_call *call, const struct router_result *
     (void)result;
 }
 
-static bool is_current(const struct node_core *self, const struct replica *replica) {
-    const struct shard_descriptor *at = catalog_shard(self->catalog, replica_shard(replica));
+static bool is_current(const struct node_merges *self, const struct replica *replica) {
+    const struct shard_descriptor *at = catalog_shard(self->config.catalog, replica_shard(replica));
     return at != NULL && at->epoch == replica_descriptor(replica)->epoch;
 }
 
 // Returns this node's replica of the left neighbor, if the catalog shows both as they are here.
 // Adjacent keys are no proof: the right shard may have been absorbed, and the union split again.
-static struct replica *left_of(const struct node_core *self, const struct replica *right) {
+static struct replica *left_of(const struct node_merges *self, const struct replica *right) {
     const struct slice start = bytes_slice(replica_descriptor(right)->start);
-    const struct shard_descriptor *at = catalog_shard_before(self->catalog, start);
-    struct replica *left = at != NULL ? replica_table_find(self->table, at->id) : NULL;
+    const struct shard_descriptor *at = catalog_shard_before(self->config.catalog, start);
+    struct replica *left = at != NULL ? replica_table_find(self->lane->table, at->id) : NULL;
     if (left == NULL || !slice_equal(bytes_slice(replica_descriptor(left)->end), start)) {
         return NULL;
     }
@@ -79,33 +83,30 @@ static struct replica *left_of(const struct node_core *self, const struct replic
 
 // Has the left shard raise its GC threshold, with an entry that also closes the present. The call
 // waits for the timer, outside the router.
-static void want_renewal(struct node_core *self, const struct replica *left, struct hlc_ts gc) {
-    struct node_absorb *state = self->absorb;
-    if (state->renewal.id != 0 || now_ns(self) < state->renewal_due_ns) { return; }
-    bytes_unref(state->renewal_key);
-    state->renewal_key = bytes_ref(replica_descriptor(left)->start);
-    struct codec_writer w = codec_rewrite(&state->renewal_payload);
+static void want_renewal(struct node_merges *self, const struct replica *left, struct hlc_ts gc) {
+    if (self->renewal.id != 0 || now_ns(self) < self->renewal_due_ns) { return; }
+    bytes_unref(self->renewal_key);
+    self->renewal_key = bytes_ref(replica_descriptor(left)->start);
+    struct codec_writer w = codec_rewrite(&self->renewal_payload);
     command_retain_encode(&w, &(struct command_retain){COMMAND_RETAIN_FRONTIER, .at = gc});
-    state->renewal_wanted = true;
-    state->renewal_due_ns = now_ns(self) + RETRY_MS * MS;
-    node_core__advance_merges_soon(self);
+    self->renewal_wanted = true;
+    self->renewal_due_ns = now_ns(self) + RETRY_MS * MS;
+    node_merges_advance_soon(self);
 }
 
-static void renew(struct node_core *self) {
-    struct node_absorb *state = self->absorb;
-    state->renewal_wanted = false;
-    state->renewal =
-        (struct router_call){COMMAND_RETAIN, bytes_slice(state->renewal_key),
-                             .payload = buf_slice(&state->renewal_payload),
+static void renew(struct node_merges *self) {
+    self->renewal_wanted = false;
+    self->renewal =
+        (struct router_call){COMMAND_RETAIN, bytes_slice(self->renewal_key),
+                             .payload = buf_slice(&self->renewal_payload),
                              .deadline_ns = now_ns(self) + CALL_MS * MS, .done = ignore_result};
-    router_start(self->router, &state->renewal);
+    router_start(self->lane->router, &self->renewal);
 }
 
-enum status node_core__may_cede(void *ctx, const struct replica *replica,
-                                struct participant_cede *out, struct err *err) {
-    struct node_core *self = ctx;
+enum status node_merges_may_cede(struct node_merges *self, const struct replica *replica,
+                                 struct participant_cede *out, struct err *err) {
     const struct shard_id id = replica_shard(replica);
-    const struct shard_descriptor *at = catalog_shard(self->catalog, id);
+    const struct shard_descriptor *at = catalog_shard(self->config.catalog, id);
     if (at == NULL || at->merge != SHARD_MERGE_PLANNED) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "the leader of shard %" PRIu64 " has not seen the plan yet", id.v);
@@ -114,17 +115,17 @@ enum status node_core__may_cede(void *ctx, const struct replica *replica,
     if (left == NULL || replica_is_ceded(left) || !replica_has_voters_of(left, replica)) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "the shards are not on the same nodes yet");
     }
-    const struct hlc_ts now = hlc_peek(&self->hlc, env_wall_us(self->config.env));
-    enum status st = apply_may_merge(self->apply, id, now, err);
-    if (st == STATUS_OK) { st = apply_may_merge(self->apply, replica_shard(left), now, err); }
+    const struct hlc_ts now = hlc_peek(self->config.hlc, env_wall_us(self->lane->env));
+    enum status st = apply_may_merge(self->lane->apply, id, now, err);
+    if (st == STATUS_OK) { st = apply_may_merge(self->lane->apply, replica_shard(left), now, err); }
     if (st != STATUS_OK) { return st; }
     // A recent closed timestamp shows that the left shard has a leader with a quorum.
     struct replica_frontiers f;
     replica_frontiers(left, &f);
-    *out = (struct participant_cede){node_core__pause_ns(self),
-                                     apply_gc(self->apply, replica_shard(left))};
-    const struct hlc_ts gc = apply_gc(self->apply, id);
-    const uint64_t syncs_ns = LEFT_LAG_SYNCS * self->support.sync_ns;
+    *out = (struct participant_cede){node_splits_pause_ns(self->lane->splits),
+                                     apply_gc(self->lane->apply, replica_shard(left))};
+    const struct hlc_ts gc = apply_gc(self->lane->apply, id);
+    const uint64_t syncs_ns = LEFT_LAG_SYNCS * self->config.support->sync_ns;
     const uint64_t lag_us = (max_u64(LEFT_LAG_MS * MS, syncs_ns) + out->pause_ns) / 1000;
     if (!hlc_before(out->left_gc, gc) && hlc_before(now, hlc_add_us(f.closed, lag_us))) {
         return STATUS_OK;
@@ -144,19 +145,20 @@ static void on_proposed(struct replica_proposal *proposal,
 }
 
 // If this node leads `shard` but is not a voter of `other`, hands over to a voter of both.
-static void lead_from_common_voter(struct node_core *self, const struct shard_descriptor *shard,
+static void lead_from_common_voter(struct node_merges *self, const struct shard_descriptor *shard,
                                    const struct shard_descriptor *other) {
-    struct replica *replica = replica_table_find(self->table, shard->id);
-    const struct shard_replica *own = shard_descriptor_replica(other, self->config.self.id);
+    struct replica *replica = replica_table_find(self->lane->table, shard->id);
+    const struct shard_replica *own = shard_descriptor_replica(other, self->lane->self);
     if (replica == NULL || !replica_is_leader(replica) ||
         (own != NULL && own->role == SHARD_VOTER)) {
         return;
     }
     for (uint32_t i = 0; i < other->replica_count; i++) {
-        const struct catalog_node *node = catalog_node(self->catalog, other->replicas[i].node);
+        const struct catalog_node *node =
+            catalog_node(self->config.catalog, other->replicas[i].node);
         if (other->replicas[i].role == SHARD_VOTER && node != NULL &&
             node->state == CATALOG_NODE_LIVE &&
-            replica_table_fitness(self->table, node->id) == REPLICA_FIT &&
+            replica_table_fitness(self->lane->table, node->id) == REPLICA_FIT &&
             replica_transfer(replica, node->id) == STATUS_OK) {
             return;
         }
@@ -164,13 +166,13 @@ static void lead_from_common_voter(struct node_core *self, const struct shard_de
 }
 
 // Returns whether any merge is stalled.
-static bool align_stalled_leaders(struct node_core *self) {
+static bool align_stalled_leaders(struct node_merges *self) {
     bool any = false;
-    for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
-        const struct shard_descriptor *right = catalog_shard_at(self->catalog, i);
-        if (!catalog_merge_is_stalled(self->catalog, right)) { continue; }
+    for (uint32_t i = 0; i < catalog_shard_count(self->config.catalog); i++) {
+        const struct shard_descriptor *right = catalog_shard_at(self->config.catalog, i);
+        if (!catalog_merge_is_stalled(self->config.catalog, right)) { continue; }
         const struct shard_descriptor *left =
-            catalog_shard_before(self->catalog, bytes_slice(right->start));
+            catalog_shard_before(self->config.catalog, bytes_slice(right->start));
         lead_from_common_voter(self, left, right);
         lead_from_common_voter(self, right, left);
         any = true;
@@ -180,13 +182,13 @@ static bool align_stalled_leaders(struct node_core *self) {
 
 // With the same voters, a quorum of the union has the right shard's log. In a stalled merge, the
 // right leader has to count the copies instead, on the left leader's node.
-static void absorb(struct node_core *self, struct replica *right) {
+static void absorb(struct node_merges *self, struct replica *right) {
     const struct shard_id id = replica_shard(right);
     struct replica *left = left_of(self, right);
     if (left == NULL) { return; }
     if (!replica_has_voters_of(left, right)) {
-        const struct shard_descriptor *at = catalog_shard(self->catalog, id);
-        if (at == NULL || !catalog_merge_is_stalled(self->catalog, at) ||
+        const struct shard_descriptor *at = catalog_shard(self->config.catalog, id);
+        if (at == NULL || !catalog_merge_is_stalled(self->config.catalog, at) ||
             !replica_is_on_quorum_of(right, left)) {
             return;
         }
@@ -196,29 +198,23 @@ static void absorb(struct node_core *self, struct replica *right) {
             (void)!replica_transfer(right, leader);  // the timer retries
         }
     }
-    if (!replica_is_ready(left) || !apply_may_absorb(self->apply, replica_shard(left), id)) {
+    if (!replica_is_ready(left) || !apply_may_absorb(self->lane->apply, replica_shard(left), id)) {
         return;
     }
     struct replica_proposal *proposal = mem_alloc(sizeof(*proposal));
     proposal->done = on_proposed;
-    if (replica_propose_absorb(left, right, apply_latest(self->apply, id),
-                               apply_gc(self->apply, id), proposal) != STATUS_OK) {
+    if (replica_propose_absorb(left, right, apply_latest(self->lane->apply, id),
+                               apply_gc(self->lane->apply, id), proposal) != STATUS_OK) {
         mem_free(proposal);
     }
 }
 
-void node_core__on_ceded(void *ctx, struct shard_id shard) {
-    struct node_core *self = ctx;
-    dispatch_forget(self->dispatch, shard);
-    node_core__advance_merges_soon(self);
-}
-
-void node_core__on_absorbed(void *ctx, const struct shard_descriptor *left, struct shard_id right) {
-    struct node_core *self = ctx;
-    (void)shard_map_put(catalog_shard_map(self->catalog), left);
-    participant_on_absorbed(self->participant, left->id, right);
-    router_on_absorbed(self->router, right);
-    node_core__advance_merges_soon(self);
+void node_merges_on_absorbed(struct node_merges *self, const struct shard_descriptor *left,
+                             struct shard_id right) {
+    (void)shard_map_put(catalog_shard_map(self->config.catalog), left);
+    participant_on_absorbed(self->lane->participant, left->id, right);
+    router_on_absorbed(self->lane->router, right);
+    node_merges_advance_soon(self);
 }
 
 // --- Reports ---
@@ -228,153 +224,155 @@ static bool has_grown(const struct shard_descriptor *here, const struct shard_de
            shard_descriptor_contains(here, bytes_slice(at->end));
 }
 
-static bool is_unreported(const struct node_core *self, const struct replica *replica) {
-    const struct shard_descriptor *at = catalog_shard(self->catalog, replica_shard(replica));
+static bool is_unreported(const struct node_merges *self, const struct replica *replica) {
+    const struct shard_descriptor *at = catalog_shard(self->config.catalog, replica_shard(replica));
     return at != NULL && (replica_is_ceded(replica) ? at->merge != SHARD_MERGE_CEDED
                                                     : has_grown(replica_descriptor(replica), at));
 }
 
-static void report(struct node_core *self, const struct replica *replica) {
-    struct node_absorb *state = self->absorb;
+static void report(struct node_merges *self, const struct replica *replica) {
     const struct shard_descriptor *here = replica_descriptor(replica);
-    const uint64_t version = catalog_version(self->catalog);
-    if (state->report.id != 0 ||
-        (version == state->reported_version && now_ns(self) < state->report_due_ns)) {
+    const uint64_t version = catalog_version(self->config.catalog);
+    if (self->report.id != 0 ||
+        (version == self->reported_version && now_ns(self) < self->report_due_ns)) {
         return;
     }
-    state->reported_version = version;
-    state->report_due_ns = now_ns(self) + REPORT_RETRY_MS * MS;
-    struct codec_writer w = codec_rewrite(&state->payload);
+    self->reported_version = version;
+    self->report_due_ns = now_ns(self) + REPORT_RETRY_MS * MS;
+    struct codec_writer w = codec_rewrite(&self->payload);
     if (replica_is_ceded(replica)) {
         catalog_report_cede_encode(&w, here->id, here->epoch);
     } else {
         catalog_report_merge_encode(&w, here->id, here->epoch, bytes_slice(here->end));
     }
-    state->report =
-        (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&state->payload),
+    self->report =
+        (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&self->payload),
                              .deadline_ns = now_ns(self) + CALL_MS * MS, .done = ignore_result};
-    router_start(self->router, &state->report);
+    router_start(self->lane->router, &self->report);
 }
 
 // --- Leftover replicas
 // Removes the replicas of shards that were merged away without this node. Usually the left neighbor
 // absorbs them, or its snapshot replaces them. But it may have left this node, or split again.
 
-void node_core__note_absorbed(struct node_core *self, struct shard_id shard) {
-    for (uint32_t i = 0; i < self->absorb->closed_count; i++) {
-        if (shard_id_equal(self->absorb->closed[i], shard)) { return; }
+void node_merges_note_absorbed(struct node_merges *self, struct shard_id shard) {
+    for (uint32_t i = 0; i < self->closed_count; i++) {
+        if (shard_id_equal(self->closed[i], shard)) { return; }
     }
-    self->absorb->closed =
-        mem_realloc(self->absorb->closed, (self->absorb->closed_count + 1) * sizeof(shard));
-    self->absorb->closed[self->absorb->closed_count++] = shard;
+    self->closed = mem_realloc(self->closed, (self->closed_count + 1) * sizeof(shard));
+    self->closed[self->closed_count++] = shard;
 }
 
 // The epoch of a key only grows. An unreported right half has a later one than the catalog shows.
-static bool is_absorbed(const struct node_core *self, struct shard_id id,
+static bool is_absorbed(const struct node_merges *self, struct shard_id id,
                         struct shard_range range) {
-    if (range.epoch == 0 || shard_is_remnant(id) || catalog_shard(self->catalog, id) != NULL) {
+    if (range.epoch == 0 || shard_is_remnant(id) ||
+        catalog_shard(self->config.catalog, id) != NULL) {
         return false;
     }
-    const struct shard_descriptor *holder = catalog_shard_holding(self->catalog, range.start);
+    const struct shard_descriptor *holder =
+        catalog_shard_holding(self->config.catalog, range.start);
     return holder != NULL && holder->epoch > range.epoch;
 }
 
 // A left neighbor that lags behind the catalog may have the ABSORB ahead of it. So may one that
 // is incomplete or has yet to open, because its snapshot may be older than the ABSORB.
-static bool is_awaited(const struct node_core *self, struct slice start) {
-    const struct shard_descriptor *left = catalog_shard_before(self->catalog, start);
+static bool is_awaited(const struct node_merges *self, struct slice start) {
+    const struct shard_descriptor *left = catalog_shard_before(self->config.catalog, start);
     if (left == NULL || MUTANT(UNABSORBED)) { return false; }
-    const struct replica *replica = replica_table_find(self->table, left->id);
+    const struct replica *replica = replica_table_find(self->lane->table, left->id);
     if (replica != NULL && replica_health(replica) != RAFT_WHOLE) {
         return !MUTANT(HOLLOW_AWAITS_NOTHING);
     }
     const bool lags = replica == NULL || replica_descriptor(replica)->epoch < left->epoch;
-    if (lags && shard_descriptor_has_node(left, self->config.self.id) &&
+    if (lags && shard_descriptor_has_node(left, self->lane->self) &&
         !MUTANT(ABSENT_AWAITS_NOTHING)) {
         return true;
     }
-    const uint64_t epoch = apply_epoch_before(self->apply, start);
+    const uint64_t epoch = apply_epoch_before(self->lane->apply, start);
     return epoch != 0 && epoch < left->epoch;
 }
 
 // The survivor may have yet to absorb the replica, or may fail and leave it as the last copy.
-static bool is_being_recovered(const struct node_core *self, struct slice start) {
-    const struct shard_descriptor *holder = catalog_shard_holding(self->catalog, start);
+static bool is_being_recovered(const struct node_merges *self, struct slice start) {
+    const struct shard_descriptor *holder = catalog_shard_holding(self->config.catalog, start);
     return holder != NULL && shard_recovery_is_pending(holder, &(struct shard_recovery){0});
 }
 
 // A recovery can bring a merged shard back, and a crash can make the catalog forget that for now.
-static bool may_be_revived(struct node_core *self) {
-    return !node_core_was_confirmed(self) && !MUTANT(RETIRES_UNCONFIRMED);
+static bool may_be_revived(struct node_merges *self) {
+    return !node_gossip_was_confirmed(self->config.gossip) && !MUTANT(RETIRES_UNCONFIRMED);
 }
 
-static bool retire(struct node_core *self, struct shard_id id, struct slice start) {
-    if (replica_table_is_retiring(self->table, id)) { return true; }
+static bool retire(struct node_merges *self, struct shard_id id, struct slice start) {
+    if (replica_table_is_retiring(self->lane->table, id)) { return true; }
     if (is_awaited(self, start) || is_being_recovered(self, start) || may_be_revived(self) ||
-        node_last_copy_must_stay(self, id) || node_core__owes_donation(self) ||
-        !node_last_copy_save(self, id) || replica_table_retire(self->table, id) != STATUS_OK) {
+        node_last_copy_must_stay(self->config.core, id) ||
+        node_core__owes_donation(self->config.core) ||
+        !node_last_copy_save(self->config.core, id) ||
+        replica_table_retire(self->lane->table, id) != STATUS_OK) {
         return false;
     }
     MARK("node.retires_absorbed");
-    node_core__describe_shard(self, id, NULL);
-    apply_vacate(self->apply, id);
-    participant_on_split(self->participant, id);
-    node_core__place_again(self);  // a later shard may wait for its keys
+    node_replicas_describe(self->lane->replicas, id, NULL);
+    apply_vacate(self->lane->apply, id);
+    participant_on_split(self->lane->participant, id);
+    node_replicas_place_again(self->lane->replicas);  // a later shard may wait for its keys
     return true;
 }
 
 // Returns whether some of them have to stay for now.
-static bool retire_absorbed(struct node_core *self) {
+static bool retire_absorbed(struct node_merges *self) {
     // A rebuild undoes a merge that this node has missed.
-    if (node_core_is_rebuilding(self)) { return false; }
+    if (node_core_is_rebuilding(self->config.core)) { return false; }
     bool waits = false;
-    for (uint32_t i = replica_table_count(self->table); i > 0; i--) {
+    for (uint32_t i = replica_table_count(self->lane->table); i > 0; i--) {
         const struct shard_descriptor *here =
-            replica_descriptor(replica_table_at(self->table, i - 1));
+            replica_descriptor(replica_table_at(self->lane->table, i - 1));
         if (is_absorbed(self, here->id, shard_range_of(here))) {
             waits |= !retire(self, here->id, bytes_slice(here->start));
         }
     }
     // The catalog does not list every merged shard, and a closed one may still hold keys.
     struct shard_id id;
-    for (uint32_t i = 0; (id = apply_ranged_at(self->apply, i)).v != 0; i++) {
-        const struct shard_range range = apply_range(self->apply, id);
-        if (replica_table_find(self->table, id) == NULL && is_absorbed(self, id, range)) {
+    for (uint32_t i = 0; (id = apply_ranged_at(self->lane->apply, i)).v != 0; i++) {
+        const struct shard_range range = apply_range(self->lane->apply, id);
+        if (replica_table_find(self->lane->table, id) == NULL && is_absorbed(self, id, range)) {
             waits |= !retire(self, id, range.start);
         }
     }
-    for (uint32_t i = self->absorb->closed_count; i > 0; i--) {
+    for (uint32_t i = self->closed_count; i > 0; i--) {
         const struct shard_descriptor *at =
-            catalog_absorbed(self->catalog, self->absorb->closed[i - 1]);
+            catalog_absorbed(self->config.catalog, self->closed[i - 1]);
         if (at == NULL || retire(self, at->id, bytes_slice(at->start))) {
-            self->absorb->closed[i - 1] = self->absorb->closed[--self->absorb->closed_count];
+            self->closed[i - 1] = self->closed[--self->closed_count];
         }
     }
-    return waits || self->absorb->closed_count > 0;
+    return waits || self->closed_count > 0;
 }
 
 // --- Scheduling
 
 // Reports one shard at random, so that a report that the catalog refuses holds up no other.
-void node_core__advance_merges(struct node_core *self) {
+void node_merges_advance(struct node_merges *self) {
     bool unfinished = retire_absorbed(self);
     unfinished |= align_stalled_leaders(self);
     const struct replica *chosen = NULL;
     uint64_t unreported = 0;
-    for (uint32_t i = 0; i < replica_table_count(self->table); i++) {
-        struct replica *replica = replica_table_at(self->table, i);
+    for (uint32_t i = 0; i < replica_table_count(self->lane->table); i++) {
+        struct replica *replica = replica_table_at(self->lane->table, i);
         if (replica_is_ceded(replica)) {
             unfinished = true;
             absorb(self, replica);
         }
-        if (is_unreported(self, replica) && env_random(self->config.env) % ++unreported == 0) {
+        if (is_unreported(self, replica) && env_random(self->lane->env) % ++unreported == 0) {
             chosen = replica;
         }
     }
     if (chosen != NULL) { report(self, chosen); }
-    if (self->absorb->renewal_wanted) { renew(self); }
+    if (self->renewal_wanted) { renew(self); }
     if (unfinished || chosen != NULL) {
-        timer_by(&self->timers, &self->absorb->timer, now_ns(self) + RETRY_MS * MS);
+        timer_by(&self->lane->timers, &self->timer, now_ns(self) + RETRY_MS * MS);
     }
 }
 
@@ -382,23 +380,26 @@ void node_core__advance_merges(struct node_core *self) {
 
 // A changed catalog is taken in first, which opens the replicas that it names and comes back here.
 static void on_timer(void *ctx) {
-    struct node_core *self = ctx;
-    if (!self->catalog_dirty) { node_core__advance_merges(self); }
+    struct node_merges *self = ctx;
+    if (!node_catalog_is_dirty(self->config.group)) { node_merges_advance(self); }
 }
 
-void node_core__absorb_create(struct node_core *self) {
-    self->absorb = mem_alloc(sizeof(*self->absorb));
-    self->absorb->timer = (struct timer){.fire = on_timer, .ctx = self};
-    buf_init(&self->absorb->payload, PAYLOAD_SIZE_MAX);
-    buf_init(&self->absorb->renewal_payload, PAYLOAD_SIZE_MAX);
+struct node_merges *node_merges_create(struct node_lane *lane,
+                                       const struct node_merges_config *config) {
+    struct node_merges *self = mem_alloc(sizeof(*self));
+    self->lane = lane;
+    self->config = *config;
+    self->timer = (struct timer){.fire = on_timer, .ctx = self};
+    buf_init(&self->payload, PAYLOAD_SIZE_MAX);
+    buf_init(&self->renewal_payload, PAYLOAD_SIZE_MAX);
+    return self;
 }
 
-void node_core__absorb_destroy(struct node_core *self) {
-    if (self->absorb == NULL) { return; }
-    timer_stop(&self->timers, &self->absorb->timer);
-    buf_deinit(&self->absorb->payload);
-    buf_deinit(&self->absorb->renewal_payload);
-    bytes_unref(self->absorb->renewal_key);
-    mem_free(self->absorb->closed);
-    mem_free(self->absorb);
+void node_merges_destroy(struct node_merges *self) {
+    timer_stop(&self->lane->timers, &self->timer);
+    buf_deinit(&self->payload);
+    buf_deinit(&self->renewal_payload);
+    bytes_unref(self->renewal_key);
+    mem_free(self->closed);
+    mem_free(self);
 }

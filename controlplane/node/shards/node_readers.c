@@ -6,8 +6,9 @@
 
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/clock/node_skew.h"
 #include "controlplane/node/health/node_health.h"
-#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_freshness.h"
@@ -21,70 +22,75 @@ enum {
     BACKLOG_PAUSE_NS = 5000000,
 };
 
-static const struct catalog_policy *policy_of(const struct node_core *self, struct slice key) {
+struct node_readers {
+    struct node_lane *lane;
+    struct node_readers_config config;
+};
+
+static const struct catalog_policy *policy_of(const struct node_readers *self, struct slice key) {
     static const struct catalog_policy none;
     if (key.size < SHARD_KEYSPACE_PREFIX_SIZE) { return &none; }
     const struct catalog_keyspace *keyspace =
-        catalog_keyspace_shown(self->catalog, shard_keyspace_of(key));
+        catalog_keyspace_shown(self->config.catalog, shard_keyspace_of(key));
     return keyspace != NULL ? &keyspace->policy : &none;
 }
 
-static uint64_t max_age_us(const struct node_core *self, struct slice key) {
+static uint64_t max_age_us(const struct node_readers *self, struct slice key) {
     return policy_of(self, key)->max_read_age_ms * 1000;
 }
 
-bool node_core__has_read_replicas(const struct node_core *self, struct slice key) {
+bool node_readers_has_read_replicas(const struct node_readers *self, struct slice key) {
     return policy_of(self, key)->readers[0] != '\0';
 }
 
-bool node_core__is_partitioned(void *ctx, struct shard_id shard) {
-    const struct node_core *self = ctx;
-    const struct shard_descriptor *known = shard_map_by_id(catalog_shard_map(self->catalog), shard);
+bool node_readers_is_partitioned(const struct node_readers *self, struct shard_id shard) {
+    const struct shard_descriptor *known =
+        shard_map_by_id(catalog_shard_map(self->config.catalog), shard);
     uint32_t voters = 0;
     uint32_t heard = 0;
     for (uint32_t i = 0; known != NULL && i < known->replica_count; i++) {
         if (known->replicas[i].role != SHARD_VOTER) { continue; }
         voters++;
-        heard += node_health_hears(self, known->replicas[i].node);
+        heard += node_health_hears(self->config.core, known->replicas[i].node);
     }
     return voters > 0 && heard <= voters / 2;
 }
 
-bool node_core__is_local_reader(void *ctx, const struct shard_descriptor *shard,
-                                struct node_id node) {
-    const struct node_core *self = ctx;
-    const char *region = self->config.self.region;
+bool node_readers_is_local_reader(const struct node_readers *self,
+                                  const struct shard_descriptor *shard, struct node_id node) {
+    const char *region = self->config.region;
     const char *readers = policy_of(self, bytes_slice(shard->start))->readers;
     if (catalog_region_place(readers, slice_from_string(region)) == CATALOG_REGIONS_MAX) {
         return false;
     }
-    const struct catalog_node *peer = catalog_node(self->catalog, node);
+    const struct catalog_node *peer = catalog_node(self->config.catalog, node);
     return peer != NULL && strcmp(peer->region, region) == 0;
 }
 
-struct participant_read_age node_core__read_age(void *ctx, struct slice key) {
-    const struct node_core *self = ctx;
+struct participant_read_age node_readers_read_age(const struct node_readers *self,
+                                                  struct slice key) {
     return (struct participant_read_age){
         .max_us = max_age_us(self, key),
-        .is_measurable = (self->time.confirmed && self->skew_state != HLC_SKEW_QUARANTINED) ||
+        .is_measurable = (node_clock_status(self->config.clock).confirmed &&
+                          node_skew_state(self->config.clock) != HLC_SKEW_QUARANTINED) ||
                          MUTANT(AGE_BY_WRONG_CLOCK)};
 }
 
-void node_core__read_age_check(struct node_core *self) {
-    for (uint32_t i = 0; i < catalog_keyspace_count(self->catalog); i++) {
-        if (catalog_keyspace_at(self->catalog, i)->policy.max_read_age_ms != 0) {
-            node_core__resume(self, NODE_TASK_READ_AGE);
+void node_readers_check(struct node_readers *self) {
+    for (uint32_t i = 0; i < catalog_keyspace_count(self->config.catalog); i++) {
+        if (catalog_keyspace_at(self->config.catalog, i)->policy.max_read_age_ms != 0) {
+            node_task_resume(self->config.task);
             return;
         }
     }
 }
 
-void node_core__read_age_on_time(void *ctx) {
-    struct node_core *self = ctx;
+static void on_time(void *ctx) {
+    struct node_readers *self = ctx;
     uint64_t interval_ns = UINT64_MAX;
     uint32_t renewals = 0;
-    for (uint32_t i = 0; i < replica_table_count(self->table); i++) {
-        struct replica *replica = replica_table_at(self->table, i);
+    for (uint32_t i = 0; i < replica_table_count(self->lane->table); i++) {
+        struct replica *replica = replica_table_at(self->lane->table, i);
         const uint64_t age_ns =
             1000 * max_age_us(self, bytes_slice(replica_descriptor(replica)->start));
         if (age_ns == 0) { continue; }
@@ -94,6 +100,19 @@ void node_core__read_age_on_time(void *ctx) {
     }
     if (interval_ns == UINT64_MAX) { return; }
     if (renewals == RENEWALS_MAX) { interval_ns = BACKLOG_PAUSE_NS; }
-    node_core__schedule(self, NODE_TASK_READ_AGE,
-                        env_now(self->config.env) + min_u64(interval_ns, INTERVAL_NS_MAX));
+    node_task_schedule(self->config.task,
+                       env_now(self->lane->env) + min_u64(interval_ns, INTERVAL_NS_MAX));
+}
+
+struct node_readers *node_readers_create(struct node_lane *lane,
+                                         const struct node_readers_config *config) {
+    struct node_readers *self = mem_alloc(sizeof(*self));
+    self->lane = lane;
+    self->config = *config;
+    node_task_bind(config->task, on_time, self);
+    return self;
+}
+
+void node_readers_destroy(struct node_readers *self) {
+    mem_free(self);
 }

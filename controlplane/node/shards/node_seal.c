@@ -2,8 +2,9 @@
 // Matches the seals of the shards led here to the catalog: a deleted keyspace is sealed, and
 // one that has changed since its seal is unsealed. Orders carry the keyspace's version, so those of
 // a node with an old catalog are harmless.
+#include "controlplane/node/shards/node_seal.h"
+
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -12,9 +13,18 @@ enum {
     CHECKS_MAX = 256,  // of shards, each time; and proposals in flight
 };
 
+struct node_seal {
+    struct node_lane *lane;
+    struct node_seal_config config;
+    uint64_t catalog_version;  // that was last seen
+    uint32_t position;         // in the table of replicas
+    uint32_t left;             // shards still to check
+    uint32_t in_flight;
+};
+
 struct sealing {
     struct replica_proposal proposal;  // first
-    struct node_core *core;
+    struct node_seal *owner;
 };
 
 // If it has failed, a later check proposes it again.
@@ -22,11 +32,11 @@ static void on_done(struct replica_proposal *proposal,
                     const struct replica_proposal_result *result) {
     struct sealing *self = (struct sealing *)proposal;
     (void)result;
-    self->core->seal.in_flight--;
+    self->owner->in_flight--;
     mem_free(self);
 }
 
-static void propose(struct node_core *self, struct replica *replica,
+static void propose(struct node_seal *self, struct replica *replica,
                     const struct command_fence_order *order) {
     struct buf payload;
     struct codec_writer w;
@@ -41,20 +51,20 @@ static void propose(struct node_core *self, struct replica *replica,
                                  .done = on_done},
                                 self};
     if (replica_propose(replica, &sealing->proposal) == STATUS_OK) {
-        self->seal.in_flight++;
+        self->in_flight++;
     } else {
         mem_free(sealing);
     }
     buf_deinit(&payload);
 }
 
-static void check(struct node_core *self, struct replica *replica) {
+static void check(struct node_seal *self, struct replica *replica) {
     const struct shard_descriptor *shard = replica_descriptor(replica);
     const struct slice start = bytes_slice(shard->start);
     if (!replica_is_ready(replica)) { return; }
-    const struct catalog_keyspace *keyspace = catalog_keyspace_by_key(self->catalog, start);
+    const struct catalog_keyspace *keyspace = catalog_keyspace_by_key(self->config.catalog, start);
     if (keyspace == NULL) { return; }
-    const struct command_fence *fence = apply_fence(self->apply, shard->id);
+    const struct command_fence *fence = apply_fence(self->lane->apply, shard->id);
     const bool deleted = catalog_keyspace_is_deleted(keyspace);
     if (deleted == fence->sealed || keyspace->version <= fence->seal_version) { return; }
     propose(self, replica,
@@ -62,29 +72,40 @@ static void check(struct node_core *self, struct replica *replica) {
                                           .version = keyspace->version});
 }
 
-static bool keyspaces_have_changed(struct node_core *self) {
-    const uint64_t seen = self->seal.catalog_version;
-    self->seal.catalog_version = catalog_version(self->catalog);
-    if (seen == self->seal.catalog_version) { return false; }
-    for (uint32_t i = 0; i < catalog_keyspace_count(self->catalog); i++) {
-        if (catalog_keyspace_at(self->catalog, i)->version > seen) { return true; }
+static bool keyspaces_have_changed(struct node_seal *self) {
+    const uint64_t seen = self->catalog_version;
+    self->catalog_version = catalog_version(self->config.catalog);
+    if (seen == self->catalog_version) { return false; }
+    for (uint32_t i = 0; i < catalog_keyspace_count(self->config.catalog); i++) {
+        if (catalog_keyspace_at(self->config.catalog, i)->version > seen) { return true; }
     }
     return false;
 }
 
-void node_core__seal_on_time(void *ctx) {
-    struct node_core *self = ctx;
-    const uint64_t now_ns = env_now(self->config.env);
-    node_core__schedule(self, NODE_TASK_SEAL, now_ns + CHECK_NS);
-    if (self->seal.in_flight == 0 && self->seal.left < CHECKS_MAX) { self->seal.left = CHECKS_MAX; }
+static void on_time(void *ctx) {
+    struct node_seal *self = ctx;
+    const uint64_t now_ns = env_now(self->lane->env);
+    node_task_schedule(self->config.task, now_ns + CHECK_NS);
+    if (self->in_flight == 0 && self->left < CHECKS_MAX) { self->left = CHECKS_MAX; }
 }
 
-void node_core__seal_turn(struct node_core *self) {
-    struct node_seal *seal = &self->seal;
-    const uint32_t count = replica_table_count(self->table);
-    if (keyspaces_have_changed(self) || seal->left > count) { seal->left = count; }
-    for (; seal->left > 0 && seal->in_flight < CHECKS_MAX; seal->left--) {
-        seal->position = (seal->position + 1) % count;
-        check(self, replica_table_at(self->table, seal->position));
+void node_seal_turn(struct node_seal *self) {
+    const uint32_t count = replica_table_count(self->lane->table);
+    if (keyspaces_have_changed(self) || self->left > count) { self->left = count; }
+    for (; self->left > 0 && self->in_flight < CHECKS_MAX; self->left--) {
+        self->position = (self->position + 1) % count;
+        check(self, replica_table_at(self->lane->table, self->position));
     }
+}
+
+struct node_seal *node_seal_create(struct node_lane *lane, const struct node_seal_config *config) {
+    struct node_seal *self = mem_alloc(sizeof(*self));
+    self->lane = lane;
+    self->config = *config;
+    node_task_bind(config->task, on_time, self);
+    return self;
+}
+
+void node_seal_destroy(struct node_seal *self) {
+    mem_free(self);
 }

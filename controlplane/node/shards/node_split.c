@@ -10,7 +10,10 @@
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/cleanup/node_cleanup.h"
-#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/shards/node_load.h"
+#include "controlplane/node/shards/node_merge.h"
+#include "controlplane/node/shards/node_replicas.h"
+#include "controlplane/node/shards/node_retention.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -36,7 +39,8 @@ enum {
 };
 
 struct node_splits {
-    struct node_core *core;
+    struct node_lane *lane;
+    struct node_splits_config config;
     struct timer check_timer;
     struct node_split_call halving;
     struct shard_id shard;        // that is being halved
@@ -78,65 +82,65 @@ static void on_answer(struct router_call *call, const struct router_result *resu
 
 static void on_id(struct router_call *call, const struct router_result *result) {
     struct node_split_call *self = split_of(call);
-    struct catalog_result told = {0};
-    const bool decided = catalog_result_decode(result->payload, &told) == STATUS_OK;
+    struct catalog_result decoded = {0};
+    const bool decided = catalog_result_decode(result->payload, &decoded) == STATUS_OK;
     if (!decided || result->status != STATUS_OK) {
         end(self, decided ? result->status : STATUS_UNAVAILABLE, NULL,
-            decided ? told.detail
+            decided ? decoded.detail
                     : SLICE_LITERAL("cannot allocate a shard id: the catalog has no quorum"));
         return;
     }
     struct codec_writer w = codec_rewrite(&self->payload);
-    command_split_encode(
-        &w, &(struct command_split){{told.id}, .key = self->at_middle ? SLICE_EMPTY : self->key});
+    command_split_encode(&w, &(struct command_split){
+                                 {decoded.id}, .key = self->at_middle ? SLICE_EMPTY : self->key});
     self->call = (struct router_call){COMMAND_SPLIT,
                                       self->key,
                                       .payload = buf_slice(&self->payload),
                                       .deadline_ns = self->deadline_ns,
                                       .done = on_answer,
                                       .epoch = self->epoch};
-    router_start(self->core->router, &self->call);
+    router_start(self->owner->lane->router, &self->call);
 }
 
-void node_core_split(struct node_core *self, struct node_split_call *call) {
+void node_splits_start(struct node_splits *self, struct node_split_call *call) {
     struct codec_writer w;
-    call->core = self;
+    call->owner = self;
     buf_init(&call->payload, PAYLOAD_SIZE_MAX);
     codec_writer_init(&w, &call->payload);
     catalog_take_id_encode(&w);
     call->call = (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&call->payload),
                                       .deadline_ns = call->deadline_ns, .done = on_id};
-    router_start(self->router, &call->call);
+    router_start(self->lane->router, &call->call);
 }
 
 // Any node may coordinate a transaction, so all peers count, not only the shard's members.
-static uint64_t round_trip_ns(const struct node_core *self) {
+static uint64_t round_trip_ns(const struct node_splits *self) {
     uint64_t longest_ns = 0;
-    for (uint32_t i = 0; i < self->support.peer_count; i++) {
-        const uint64_t ns = distance_steady_ns(&self->support.peers[i].distance);
+    for (uint32_t i = 0; i < self->config.support->peer_count; i++) {
+        const uint64_t ns = distance_steady_ns(&self->config.support->peers[i].distance);
         if (ns > longest_ns) { longest_ns = ns; }
     }
     return longest_ns;
 }
 
-uint64_t node_core__pause_ns(const struct node_core *self) {
-    return catalog_setting(self->catalog, CATALOG_KEY_RANGES_PAUSE_MAX_MS) * MS +
+uint64_t node_splits_pause_ns(const struct node_splits *self) {
+    return catalog_setting(self->config.catalog, CATALOG_KEY_RANGES_PAUSE_MAX_MS) * MS +
            PAUSE_ROUND_TRIPS * round_trip_ns(self);
 }
 
 // The catalog lists only the latest merges, and a node keeps a tombstone only if it was a member.
-static bool was_absorbed(const struct node_core *self, struct shard_id shard) {
-    return catalog_absorbed(self->catalog, shard) != NULL ||
-           (catalog_absorbed_count(self->catalog) >= CATALOG_ABSORBED_SPLITS_MAX &&
-            node_core__bounds(self, shard).removed_incarnation != 0);
+static bool was_absorbed(const struct node_splits *self, struct shard_id shard) {
+    return catalog_absorbed(self->config.catalog, shard) != NULL ||
+           (catalog_absorbed_count(self->config.catalog) >= CATALOG_ABSORBED_SPLITS_MAX &&
+            node_replicas_bounds(self->lane->replicas, shard).removed_incarnation != 0);
 }
 
-enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard,
-                                 struct shard_id right, uint64_t *out_pause_ns, struct err *err) {
-    struct node_core *self = ctx;
-    const struct shard_descriptor *at = catalog_shard(self->catalog, shard->id);
-    *out_pause_ns = node_core__pause_ns(self);
-    if (at == NULL || at->epoch != shard->epoch || node_tombstones_catalog_is_stale(self)) {
+enum status node_splits_may_split(struct node_splits *self, const struct shard_descriptor *shard,
+                                  struct shard_id right, uint64_t *out_pause_ns, struct err *err) {
+    const struct shard_descriptor *at = catalog_shard(self->config.catalog, shard->id);
+    *out_pause_ns = node_splits_pause_ns(self);
+    if (at == NULL || at->epoch != shard->epoch ||
+        node_tombstones_catalog_is_stale(self->config.core)) {
         return STATUS_UNAVAILABLE;
     }
     // A late retry. The nodes would take the new right half for the old one, and erase its keys.
@@ -144,10 +148,10 @@ enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "the shard was split there, and has merged again");
     }
-    if (node_tombstones_may_be_dropped(self, right) && !MUTANT(PRUNED_ID_REUSED)) {
+    if (node_tombstones_may_be_dropped(self->config.core, right) && !MUTANT(PRUNED_ID_REUSED)) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "the split request is too old: try again");
     }
-    if (catalog_merge_of(self->catalog, at) != NULL && !MUTANT(SPLIT_IN_MERGE)) {
+    if (catalog_merge_of(self->config.catalog, at) != NULL && !MUTANT(SPLIT_IN_MERGE)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "a merge is in progress: wait for it or cancel it");
     }
@@ -156,39 +160,39 @@ enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard
                    "a membership change is in progress: wait for it or cancel it");
 }
 
-bool node_core__can_split(const struct node_core *self, const struct replica *replica) {
+bool node_splits_are_allowed(const struct node_splits *self, const struct replica *replica) {
     const struct shard_descriptor *shard = replica_descriptor(replica);
-    const struct shard_descriptor *at = catalog_shard(self->catalog, shard->id);
+    const struct shard_descriptor *at = catalog_shard(self->config.catalog, shard->id);
     return replica_is_ready(replica) && !shard_descriptor_is_empty(shard) && at != NULL &&
            at->epoch == shard->epoch && at->target_count == 0 &&
-           catalog_merge_of(self->catalog, at) == NULL;
+           catalog_merge_of(self->config.catalog, at) == NULL;
 }
 
 // --- By size and by load ---
 
 static uint64_t now_ns(const struct node_splits *self) {
-    return env_now(self->core->config.env);
+    return env_now(self->lane->env);
 }
 
 static void check_later(struct node_splits *self) {
-    const uint64_t ms = CHECK_MS + env_random(self->core->config.env) % CHECK_MS;
-    timer_by(&self->core->timers, &self->check_timer, now_ns(self) + ms * MS);
+    const uint64_t ms = CHECK_MS + env_random(self->lane->env) % CHECK_MS;
+    timer_by(&self->lane->timers, &self->check_timer, now_ns(self) + ms * MS);
 }
 
 static void on_halved(struct node_split_call *call, enum status st,
                       const struct command_split *answer, struct slice text) {
-    struct node_splits *self = call->core->splits;
+    struct node_splits *self = call->owner;
     if (st == STATUS_OK && self->right_leader.v != 0) {
-        node_core__load_split_done(self->core, self->shard, answer->right, self->right_leader);
+        node_load_split_done(self->lane->load, self->shard, answer->right, self->right_leader);
     }
     if (st == STATUS_OK && self->right_leader.v == 0) { MARK("node.split_by_size"); }
     self->right_leader.v = 0;
     bytes_unref(self->halved);
     self->halved = NULL;
     if (st == STATUS_OK) {
-        timer_by(&self->core->timers, &self->check_timer, now_ns(self) + REPORT_AGAIN_MS * MS);
+        timer_by(&self->lane->timers, &self->check_timer, now_ns(self) + REPORT_AGAIN_MS * MS);
     } else if (st != STATUS_STALE_SHARD_MAP) {
-        self->backoff_until_ns = now_ns(self) + BACKOFF_PAUSES * node_core__pause_ns(self->core);
+        self->backoff_until_ns = now_ns(self) + BACKOFF_PAUSES * node_splits_pause_ns(self);
         char why[ERR_MESSAGE_SIZE];
         (void)snprintf(why, sizeof(why), "%.*s", (int)text.size, (const char *)text.data);
         LOG_WARN("node.split.put_off", LOG_U64("shard", self->shard.v), LOG_STATUS("status", st),
@@ -197,38 +201,39 @@ static void on_halved(struct node_split_call *call, enum status st,
 }
 
 static bool is_too_large(const struct node_splits *self, const struct replica *replica) {
-    struct node_core *core = self->core;
     const struct shard_descriptor *shard = replica_descriptor(replica);
-    const uint64_t size_max = catalog_setting(core->catalog, CATALOG_KEY_RANGES_SIZE_MAX_MB) << 20;
+    const uint64_t size_max = catalog_setting(self->config.catalog, CATALOG_KEY_RANGES_SIZE_MAX_MB)
+                              << 20;
     struct err err;
     uint64_t size = 0;
-    if (!node_core__can_split(core, replica) || !apply_recent_size(core->apply, shard->id, &size)) {
+    if (!node_splits_are_allowed(self, replica) ||
+        !apply_recent_size(self->lane->apply, shard->id, &size)) {
         return false;
     }
     // Receipts that both halves would keep are no reason to split: each move would copy them again.
-    if (apply_receipts_follow_keys(core->apply, shard->id)) {
-        size += apply_receipts_size(core->apply, shard->id);
+    if (apply_receipts_follow_keys(self->lane->apply, shard->id)) {
+        size += apply_receipts_size(self->lane->apply, shard->id);
     }
     return size > size_max && replica_may_split(replica, &err) == STATUS_OK;
 }
 
 static void halve(struct node_splits *self, struct bytes *key) {
-    const uint64_t timeout_ns = CALL_MS * MS + node_core__pause_ns(self->core) +
-                                CALL_ROUND_TRIPS * round_trip_ns(self->core);
+    const uint64_t timeout_ns =
+        CALL_MS * MS + node_splits_pause_ns(self) + CALL_ROUND_TRIPS * round_trip_ns(self);
     self->halved = key;
     self->halving = (struct node_split_call){
         bytes_slice(key), self->epoch, .deadline_ns = now_ns(self) + timeout_ns, .done = on_halved};
-    node_core_split(self->core, &self->halving);
+    node_splits_start(self, &self->halving);
 }
 
 static void end_search(struct node_splits *self) {
-    if (self->sample != NULL) { heat_search_stop(self->core->heat, self->sample); }
+    if (self->sample != NULL) { heat_search_stop(self->lane->heat, self->sample); }
     self->sample = NULL;
     apply_quartiles_release(&self->keys);
 }
 
 static void split_by_size(struct node_splits *self) {
-    const struct replica *replica = replica_table_find(self->core->table, self->shard);
+    const struct replica *replica = replica_table_find(self->lane->table, self->shard);
     const struct apply_quartiles *keys = &self->keys;
     struct bytes *key = keys->middle;
     struct err err;
@@ -238,7 +243,7 @@ static void split_by_size(struct node_splits *self) {
         if (command_key_check(bytes_slice(key), &err) != STATUS_OK) { key = keys->middle; }
     }
     if (replica != NULL && is_too_large(self, replica) &&
-        catalog_setting(self->core->catalog, CATALOG_KEY_SPLITS)) {
+        catalog_setting(self->config.catalog, CATALOG_KEY_SPLITS)) {
         halve(self, bytes_ref(key));
     }
     end_search(self);
@@ -247,15 +252,14 @@ static void split_by_size(struct node_splits *self) {
 // A shard in use is sampled until the next check, to see which keys its commits span.
 static void on_quartiles(void *ctx, struct apply_quartiles keys) {
     struct node_splits *self = ctx;
-    struct node_core *core = self->core;
-    const struct shard_descriptor *shard = catalog_shard(core->catalog, self->shard);
+    const struct shard_descriptor *shard = catalog_shard(self->config.catalog, self->shard);
     self->search = NULL;
     self->keys = keys;
     if (keys.middle == NULL) { return; }
-    if (shard != NULL && node_core__measures_load(core) &&
-        operations_usage_of(node_core__operations(core), shard).rate > 0) {
+    if (shard != NULL && self->lane->heat != NULL &&
+        operations_usage_of(self->config.operations, shard).rate > 0) {
         MARK("node.size_split_sampled");
-        self->sample = heat_search_start(core->heat, self->shard);
+        self->sample = heat_search_start(self->lane->heat, self->shard);
     } else {
         split_by_size(self);
     }
@@ -263,13 +267,14 @@ static void on_quartiles(void *ctx, struct apply_quartiles keys) {
 
 // This bounds the growth of etcd's leases, so it ignores the setting for automatic splits.
 static bool split_off_leases(struct node_splits *self) {
-    struct node_core *core = self->core;
-    for (uint32_t i = 0; core->retain.history_count > 0 && i < replica_table_count(core->table);
-         i++) {
-        const struct replica *replica = replica_table_at(core->table, i);
+    uint32_t history_count = 0;
+    (void)node_retention_histories(self->lane->retention, &history_count);
+    for (uint32_t i = 0; history_count > 0 && i < replica_table_count(self->lane->table); i++) {
+        const struct replica *replica = replica_table_at(self->lane->table, i);
         struct err err;
-        if (!node_core__can_split(core, replica)) { continue; }
-        struct bytes *key = node_core__lease_split_key(core, replica_descriptor(replica));
+        if (!node_splits_are_allowed(self, replica)) { continue; }
+        struct bytes *key =
+            node_retention_lease_split_key(self->lane->retention, replica_descriptor(replica));
         if (key != NULL && replica_may_split(replica, &err) == STATUS_OK) {
             self->shard = replica_shard(replica);
             self->epoch = replica_descriptor(replica)->epoch;
@@ -284,8 +289,7 @@ static bool split_off_leases(struct node_splits *self) {
 // Looks at the shards in use, and at a share of the others: a flush changes their size, too.
 static void on_check(void *ctx) {
     struct node_splits *self = ctx;
-    struct node_core *core = self->core;
-    const uint32_t count = replica_table_count(core->table);
+    const uint32_t count = replica_table_count(self->lane->table);
     const uint32_t stride = count / CHECKS_MAX + 1;
     check_later(self);
     self->round++;
@@ -294,25 +298,25 @@ static void on_check(void *ctx) {
         return;
     }
     if (self->halved != NULL || self->search != NULL || now_ns(self) < self->backoff_until_ns ||
-        catalog_shard_count(core->catalog) >= CATALOG_SPLIT_SHARDS_MAX || split_off_leases(self) ||
-        !catalog_setting(core->catalog, CATALOG_KEY_SPLITS)) {
+        catalog_shard_count(self->config.catalog) >= CATALOG_SPLIT_SHARDS_MAX ||
+        split_off_leases(self) || !catalog_setting(self->config.catalog, CATALOG_KEY_SPLITS)) {
         return;
     }
-    struct bytes *median = node_core__load_split_key(core, &self->shard, &self->right_leader);
+    struct bytes *median = node_load_split_key(self->lane->load, &self->shard, &self->right_leader);
     if (median != NULL) {
-        self->epoch = catalog_shard(core->catalog, self->shard)->epoch;
+        self->epoch = catalog_shard(self->config.catalog, self->shard)->epoch;
         halve(self, median);
         return;
     }
     for (uint32_t i = 0; i < count; i++) {
         self->position = (self->position + 1) % count;
-        const struct replica *replica = replica_table_at(core->table, self->position);
+        const struct replica *replica = replica_table_at(self->lane->table, self->position);
         const bool due =
             replica_is_in_use(replica) || self->position % stride == self->round % stride;
         if (!due || !is_too_large(self, replica)) { continue; }
         self->shard = replica_shard(replica);
         self->epoch = replica_descriptor(replica)->epoch;
-        self->search = apply_middle_start(core->apply, self->shard, on_quartiles, self);
+        self->search = apply_middle_start(self->lane->apply, self->shard, on_quartiles, self);
         return;
     }
 }
@@ -331,89 +335,94 @@ static void report(struct node_splits *self, const struct shard_descriptor *righ
                                 .first_leader = right->leader};
     if (right->config_epoch != 1 || !shard_split_take_members(&split, right)) { return; }
     if (split.first_leader.v == 0) { split.first_leader = split.members[0].node; }
-    const struct shard_descriptor *left = catalog_shard_holding(self->core->catalog, split.key);
+    const struct shard_descriptor *left = catalog_shard_holding(self->config.catalog, split.key);
     const struct shard_origin origin =
-        replica_table_origin(self->core->table, left != NULL ? left->id : right->id, right->id);
+        replica_table_origin(self->lane->table, left != NULL ? left->id : right->id, right->id);
     struct codec_writer w = codec_rewrite(&self->payload);
     catalog_report_split_encode(&w, &split, right->epoch, origin);
     self->report =
         (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&self->payload),
                              .deadline_ns = now_ns(self) + CALL_MS * MS, .done = on_reported};
     self->reporting = true;
-    router_start(self->core->router, &self->report);
+    router_start(self->lane->router, &self->report);
 }
 
 // Reports one at random: a report that the catalog refuses must not hold up the others.
 static void on_report_due(void *ctx) {
     struct node_splits *self = ctx;
-    struct node_core *core = self->core;
     const struct replica *chosen = NULL;
     uint64_t count = 0;
     struct shard_id id;
-    for (uint32_t i = 0; (id = apply_ranged_at(core->apply, i)).v != 0; i++) {
-        const struct replica *replica = replica_table_find(core->table, id);
-        if (replica == NULL || catalog_shard(core->catalog, id) != NULL) { continue; }
-        if (env_random(core->config.env) % ++count == 0) { chosen = replica; }
+    for (uint32_t i = 0; (id = apply_ranged_at(self->lane->apply, i)).v != 0; i++) {
+        const struct replica *replica = replica_table_find(self->lane->table, id);
+        if (replica == NULL || catalog_shard(self->config.catalog, id) != NULL) { continue; }
+        if (env_random(self->lane->env) % ++count == 0) { chosen = replica; }
     }
     if (chosen == NULL) { return; }
-    timer_by(&core->timers, &self->report_timer, now_ns(self) + REPORT_AGAIN_MS * MS);
+    timer_by(&self->lane->timers, &self->report_timer, now_ns(self) + REPORT_AGAIN_MS * MS);
     if (!self->reporting) { report(self, replica_descriptor(chosen)); }
 }
 
-void node_core__report_splits(struct node_core *self, bool first) {
-    const uint64_t at_ns = now_ns(self->splits) + (first ? 0 : REPORT_AGAIN_MS * MS);
-    timer_by(&self->timers, &self->splits->report_timer, at_ns);
+void node_splits_report(struct node_splits *self, bool first) {
+    const uint64_t at_ns = now_ns(self) + (first ? 0 : REPORT_AGAIN_MS * MS);
+    timer_by(&self->lane->timers, &self->report_timer, at_ns);
 }
 
-void node_core__on_split(void *ctx, const struct shard_descriptor *left,
-                         const struct shard_descriptor *right) {
-    struct node_core *self = ctx;
-    struct shard_map *map = catalog_shard_map(self->catalog);
+void node_splits_on_split(struct node_splits *self, const struct shard_descriptor *left,
+                          const struct shard_descriptor *right) {
+    struct shard_map *map = catalog_shard_map(self->config.catalog);
     // A node that replays an old SPLIT knows better already.
     if (shard_map_put(map, left)) { (void)shard_map_put(map, right); }
-    participant_on_split(self->participant, left->id);
-    node_core__report_splits(self, node_id_equal(right->leader, self->config.self.id));
+    participant_on_split(self->lane->participant, left->id);
+    node_splits_report(self, node_id_equal(right->leader, self->lane->self));
     // The catalog may have removed the right half while this node was away.
-    if (catalog_shard(self->catalog, right->id) != NULL) { node_core__place_again(self); }
-    if (catalog_absorbed_count(self->catalog) > 0) { node_core__advance_merges_soon(self); }
+    if (catalog_shard(self->config.catalog, right->id) != NULL) {
+        node_replicas_place_again(self->lane->replicas);
+    }
+    if (catalog_absorbed_count(self->config.catalog) > 0) {
+        node_merges_advance_soon(self->lane->merges);
+    }
 }
 
-enum replica_split_outcome node_core__split_outcome(void *ctx, const struct shard_split *split,
-                                                    const struct log_entry *entry) {
-    const struct node_core *self = ctx;
-    const struct shard_descriptor *right = catalog_shard(self->catalog, split->right);
-    if (right == NULL) { right = catalog_absorbed(self->catalog, split->right); }
+enum replica_split_outcome node_splits_outcome(const struct node_splits *self,
+                                               const struct shard_split *split,
+                                               const struct log_entry *entry) {
+    const struct shard_descriptor *right = catalog_shard(self->config.catalog, split->right);
+    if (right == NULL) { right = catalog_absorbed(self->config.catalog, split->right); }
     if (right != NULL && right->origin.term == entry->term &&
         hlc_equal(right->origin.timestamp, entry->timestamp)) {
         return REPLICA_SPLIT_COMMITTED;
     }
     // The epoch of a key only grows.
-    const struct shard_descriptor *holder = catalog_shard_holding(self->catalog, split->key);
-    return holder != NULL && holder->epoch > entry->shard_epoch && !catalog_has_gap(self->catalog)
+    const struct shard_descriptor *holder = catalog_shard_holding(self->config.catalog, split->key);
+    return holder != NULL && holder->epoch > entry->shard_epoch &&
+                   !catalog_has_gap(self->config.catalog)
                ? REPLICA_SPLIT_OBSOLETE
                : REPLICA_SPLIT_UNKNOWN;
 }
 
 // --- Life ---
 
-void node_core__splits_begin(struct node_core *self) {
-    if (!heap_has(&self->splits->check_timer.node)) { check_later(self->splits); }
+void node_splits_begin_checks(struct node_splits *self) {
+    if (!heap_has(&self->check_timer.node)) { check_later(self); }
 }
 
-void node_core__splits_create(struct node_core *self) {
-    struct node_splits *splits = mem_alloc(sizeof(*splits));
-    *splits = (struct node_splits){self, .check_timer = {.fire = on_check, .ctx = splits},
-                                   .report_timer = {.fire = on_report_due, .ctx = splits}};
-    buf_init(&splits->payload, PAYLOAD_SIZE_MAX);
-    self->splits = splits;
+struct node_splits *node_splits_create(struct node_lane *lane,
+                                       const struct node_splits_config *config) {
+    struct node_splits *self = mem_alloc(sizeof(*self));
+    self->lane = lane;
+    self->config = *config;
+    self->check_timer = (struct timer){.fire = on_check, .ctx = self};
+    self->report_timer = (struct timer){.fire = on_report_due, .ctx = self};
+    buf_init(&self->payload, PAYLOAD_SIZE_MAX);
+    return self;
 }
 
-void node_core__splits_destroy(struct node_core *self) {
-    if (self->splits == NULL) { return; }
-    timer_stop(&self->timers, &self->splits->check_timer);
-    timer_stop(&self->timers, &self->splits->report_timer);
-    if (self->splits->search != NULL) { job_abandon(self->splits->search); }
-    end_search(self->splits);
-    buf_deinit(&self->splits->payload);
-    mem_free(self->splits);
+void node_splits_destroy(struct node_splits *self) {
+    timer_stop(&self->lane->timers, &self->check_timer);
+    timer_stop(&self->lane->timers, &self->report_timer);
+    if (self->search != NULL) { job_abandon(self->search); }
+    end_search(self);
+    buf_deinit(&self->payload);
+    mem_free(self);
 }

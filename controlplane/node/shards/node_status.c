@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_status.c - what every replica of a shard says about its frontiers, gathered for an operator.
 
-#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/shards/node_status.h"
+
+#include "controlplane/node/shards/node_members.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"
 
 #include <string.h>
@@ -11,6 +14,14 @@
 // A node that was heard a moment ago may be busy rather than gone: it is waited for longer.
 #define STATUS_WAIT_BUSY_NS UINT64_C(1500000000)
 #define STATUS_RECENT_NS    UINT64_C(5000000000)
+
+struct node_status {
+    struct node_lane *lane;
+    struct node_status_config config;
+    struct node_status_call *status_head;
+    struct timer status_timer;  // the earliest deadline of those calls
+    uint64_t status_id;
+};
 
 static void encode_frontiers(struct codec_writer *w, const struct replica_frontiers *f) {
     const uint64_t fields[] = {f->last,
@@ -76,12 +87,12 @@ static void decode_frontiers(struct codec_reader *r, struct replica_frontiers *f
 
 // --- What a leader says about the members
 
-static void describe_members(struct node_core *self, const struct replica *replica,
+static void describe_members(struct node_status *self, const struct replica *replica,
                              struct node_members_status *out) {
     const struct raft_membership *members = replica_members_committed(replica);
     struct replica_frontiers f;
     replica_frontiers(replica, &f);
-    *out = (struct node_members_status){.leader = self->config.self.id,
+    *out = (struct node_members_status){.leader = self->lane->self,
                                         .term = f.term,
                                         .committed_epoch = members->config_epoch,
                                         .last = f.last};
@@ -92,11 +103,11 @@ static void describe_members(struct node_core *self, const struct replica *repli
         out->members[i] = used->replicas[i];
         out->matches[i] = replica_match(replica, used->replicas[i].node);
     }
-    const struct node_watch *watch = node_core__watch_find(self, replica_shard(replica));
+    const struct node_watch *watch = node_members_find(self->lane->members, replica_shard(replica));
     if (watch == NULL) { return; }
     out->progress = watch->progress;
     uint64_t since = watch->progress.since_ns;
-    if (since != 0) { out->waited_ms = (env_now(self->config.env) - since) / 1000000; }
+    if (since != 0) { out->waited_ms = (env_now(self->lane->env) - since) / 1000000; }
 }
 
 static void encode_members(struct codec_writer *w, const struct node_members_status *m) {
@@ -148,13 +159,13 @@ static void decode_members(struct codec_reader *r, struct node_id from,
 
 // Message: u8 is_reply, varint call id, varint shard; a reply adds u8 present and the frontiers,
 // and of a leader, whose role is among these, the members.
-static void send_status(struct node_core *self, struct node_id to, bool reply, uint64_t id,
+static void send_status(struct node_status *self, struct node_id to, bool reply, uint64_t id,
                         struct shard_id shard) {
-    struct codec_writer w = codec_rewrite(&self->scratch);
+    struct codec_writer w = codec_rewrite(self->config.scratch);
     codec_put_u8(&w, reply);
     codec_put_varint(&w, id);
     codec_put_varint(&w, shard.v);
-    struct replica *replica = reply ? replica_table_find(self->table, shard) : NULL;
+    struct replica *replica = reply ? replica_table_find(self->lane->table, shard) : NULL;
     if (reply) { codec_put_u8(&w, replica != NULL); }
     if (replica != NULL) {
         struct replica_frontiers f;
@@ -167,23 +178,23 @@ static void send_status(struct node_core *self, struct node_id to, bool reply, u
         }
     }
     ASSERT(w.status == STATUS_OK);
-    env_send(self->config.env, to, PEER_STATUS, buf_slice(&self->scratch));
+    env_send(self->lane->env, to, PEER_STATUS, buf_slice(self->config.scratch));
 }
 
-static void finish(struct node_core *self, struct node_status_call *call) {
+static void finish(struct node_status *self, struct node_status_call *call) {
     LL_DELETE(self->status_head, call);
     call->done(call, call->items, call->count);
 }
 
 static void expire_calls(void *ctx) {
-    struct node_core *self = ctx;
-    const uint64_t now_ns = env_now(self->config.env);
+    struct node_status *self = ctx;
+    const uint64_t now_ns = env_now(self->lane->env);
     for (struct node_status_call *call = self->status_head, *next; call != NULL; call = next) {
         next = call->next;
         if (now_ns >= call->deadline_ns) {
             finish(self, call);
         } else {
-            timer_by(&self->timers, &self->status_timer, call->deadline_ns);
+            timer_by(&self->lane->timers, &self->status_timer, call->deadline_ns);
         }
     }
 }
@@ -218,10 +229,10 @@ static void note_members(struct node_status_call *call, const struct node_member
     if (newer) { call->members = *members; }
 }
 
-static void answer_here(struct node_core *self, struct node_status_call *call) {
+static void answer_here(struct node_status *self, struct node_status_call *call) {
     struct node_replica_status *item = &call->items[call->count++];
-    *item = (struct node_replica_status){.node = self->config.self.id};
-    struct replica *replica = replica_table_find(self->table, call->shard);
+    *item = (struct node_replica_status){.node = self->lane->self};
+    struct replica *replica = replica_table_find(self->lane->table, call->shard);
     item->present = replica != NULL;
     if (replica == NULL) { return; }
     replica_frontiers(replica, &item->frontiers);
@@ -231,21 +242,21 @@ static void answer_here(struct node_core *self, struct node_status_call *call) {
     note_members(call, &members);
 }
 
-static uint64_t wait_for(const struct node_core *self, struct node_id node, uint64_t now_ns) {
-    const struct support_peer *peer = support_find(&self->support, node);
+static uint64_t wait_for(const struct node_status *self, struct node_id node, uint64_t now_ns) {
+    const struct support_peer *peer = support_find(self->config.support, node);
     const bool recent =
         peer != NULL && peer->heard_ns != 0 && now_ns - peer->heard_ns < STATUS_RECENT_NS;
     return (recent ? STATUS_WAIT_BUSY_NS : STATUS_WAIT_NS) +
-           support_distance_ns(&self->support, node);
+           support_distance_ns(self->config.support, node);
 }
 
-enum status node_core_shard_status(struct node_core *self, struct node_status_call *call) {
-    const struct shard_descriptor *descriptor = catalog_shard(self->catalog, call->shard);
+enum status node_status_ask(struct node_status *self, struct node_status_call *call) {
+    const struct shard_descriptor *descriptor = catalog_shard(self->config.catalog, call->shard);
     if (descriptor == NULL) { return STATUS_NOT_FOUND; }
     ASSERT(call->other_count <= SHARD_REPLICAS_MAX);
     struct node_id nodes[NODE_STATUS_NODES_MAX];
     call->id = ++self->status_id;
-    const uint64_t now = env_now(self->config.env);
+    const uint64_t now = env_now(self->lane->env);
     uint64_t wait = 0;
     call->expected = nodes_of(descriptor, call, nodes);
     call->count = 0;
@@ -253,7 +264,7 @@ enum status node_core_shard_status(struct node_core *self, struct node_status_ca
     call->next = self->status_head;
     self->status_head = call;
     for (uint32_t i = 0; i < call->expected; i++) {
-        if (node_id_equal(nodes[i], self->config.self.id)) {
+        if (node_id_equal(nodes[i], self->lane->self)) {
             answer_here(self, call);
         } else {
             send_status(self, nodes[i], false, call->id, call->shard);
@@ -264,12 +275,12 @@ enum status node_core_shard_status(struct node_core *self, struct node_status_ca
     call->deadline_ns = now + wait;
     self->status_timer.fire = expire_calls;
     self->status_timer.ctx = self;
-    timer_by(&self->timers, &self->status_timer, call->deadline_ns);
+    timer_by(&self->lane->timers, &self->status_timer, call->deadline_ns);
     if (call->count == call->expected) { finish(self, call); }
     return STATUS_OK;
 }
 
-static void take_reply(struct node_core *self, uint64_t id,
+static void take_reply(struct node_status *self, uint64_t id,
                        const struct node_replica_status *status,
                        const struct node_members_status *members) {
     struct node_status_call *call = self->status_head;
@@ -286,7 +297,8 @@ static void take_reply(struct node_core *self, uint64_t id,
     if (call->count == call->expected) { finish(self, call); }
 }
 
-enum status node_core__on_status(struct node_core *self, struct node_id from, struct slice body) {
+enum status node_status_on_message(struct node_status *self, struct node_id from,
+                                   struct slice body) {
     struct codec_reader r;
     codec_reader_init(&r, body);
     bool reply = codec_get_u8(&r) != 0;
@@ -307,4 +319,17 @@ enum status node_core__on_status(struct node_core *self, struct node_id from, st
         send_status(self, from, true, id, shard);
     }
     return STATUS_OK;
+}
+
+struct node_status *node_status_create(struct node_lane *lane,
+                                       const struct node_status_config *config) {
+    struct node_status *self = mem_alloc(sizeof(*self));
+    self->lane = lane;
+    self->config = *config;
+    return self;
+}
+
+void node_status_destroy(struct node_status *self) {
+    timer_stop(&self->lane->timers, &self->status_timer);
+    mem_free(self);
 }

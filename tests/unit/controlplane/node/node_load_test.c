@@ -2,8 +2,8 @@
 // Automatic splits and leaders on three nodes in virtual time. A request costs 1 ms of loop time.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_core.h"
 #include "controlplane/node/node_operations.h"
-#include "controlplane/node/shards/node_split.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mark.h"
 #include "tests/lib/test.h"

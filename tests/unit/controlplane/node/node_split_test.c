@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // How a node that has missed a split gets the right half, and how often a split is retried.
 // Nodes 1 to 3 hold the shard.
-#include "controlplane/node/shards/node_split.h"
-
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_core.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/replica/replica_room.h"
 #include "dataplane/replica/replica_snapshot_internal.h"

@@ -1,0 +1,24 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "homes",
+    srcs = glob([
+        "*.c",
+        "*_internal.h",
+    ]),
+    hdrs = glob(
+        ["*.h"],
+        exclude = ["*_internal.h"],
+    ),
+    visibility = ["//controlplane/node:__subpackages__"],
+    deps = [
+        "//controlplane/catalog",
+        "//controlplane/node/health",
+        "//controlplane/node/host",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//txn/command",
+        "//txn/homes",
+    ],
+)
