@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Drives node_swap.h for KeyspaceAlter. The node does this, and not the CLI, so
-// that older CLIs and plain gRPC callers get it too.
+// Drives node_swap.h for KeyspaceAlter. The node does this, and not the CLI, so that older CLIs and
+// plain gRPC callers get it too.
 #include "api/admin/admin_keyspace.h"
 #include "api/rpc/admission.h"
 #include "controlplane/node/shards/node_swap.h"

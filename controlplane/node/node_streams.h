@@ -2,7 +2,7 @@
 // node_streams.h - connects watches and outbox subscriptions to the replicas that feed them.
 // Ownership:  it creates the lane's `changes`; all in the config is borrowed.
 // Thread:     the shard loop.
-// See:        txn/README.md
+// See:        docs/internals/protocols/outbox.md
 #pragma once
 
 #include "controlplane/catalog/catalog.h"

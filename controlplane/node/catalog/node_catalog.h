@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node_catalog.h - the catalog's Raft group as one node sees it, and whether the catalog has changed.
+// node_catalog.h - the catalog's Raft group as one node sees it, and whether the catalog is dirty.
 // Ownership:  it owns the catalog's state machine; all in the config is borrowed.
 // Thread:     the shard loop.
 #pragma once
@@ -42,7 +42,7 @@ struct catalog_machine *node_catalog_machine(struct node_catalog *self);
 uint32_t node_catalog_voters(const struct node_catalog *self,
                              struct node_id out[SHARD_REPLICAS_MAX]);
 bool node_catalog_is_voter(const struct node_catalog *self, struct node_id node);
-// Exchanges liveness leases with the voters, so that a node without replicas compares its clock too.
+// Exchanges liveness leases with the voters, so that a node without replicas also checks its clock.
 void node_catalog_add_peers(struct node_catalog *self);
 // Removes the local replica if the delta shows that it is no longer a member.
 void node_catalog_check_membership(struct node_catalog *self, struct slice delta);

@@ -3,7 +3,7 @@
 // Invariants: the version in use is durable on this node, and only grows.
 // Ownership:  all in the config is borrowed.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/cluster.md; tests/unit/controlplane/node/node_migration_test.c
+// See:        tests/unit/controlplane/node/node_migration_test.c
 #pragma once
 
 #include "controlplane/node/catalog/node_catalog.h"

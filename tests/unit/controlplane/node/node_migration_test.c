@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Nodes whose catalog is below the oldest running version raise it, and only then open their shards.
+// Nodes whose cluster version is too old raise it, and only then open their shards.
 #include "controlplane/node/node_core.h"
 #include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
@@ -43,7 +43,7 @@ static void register_node(struct fleet *fleet, uint32_t id) {
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
 }
 
-// Three founders of the first version with one keyspace. Node 3 is down, and holds up the migration.
+// Three founders at the first version, with one keyspace. Node 3 is down, so they cannot migrate.
 static int setup(void **state) {
     struct fleet *fleet = fleet_create(3);
     fleet->configure = as_migrated;
