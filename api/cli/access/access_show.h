@@ -6,15 +6,15 @@
 // See:        api/cli/README.md; tests/cluster/security/grant_test.py
 #pragma once
 
-#include "api/proto/lightcone.pb-c.h"
-#include "api/toolkit/base/cli.h"
+#include "api/toolkit/session/columns.h"
 
 // Returns "reader" and so on; NULL for no role, "unknown" for one of a later release.
 const char *access_show_role(Lightcone__V1__Role role);
-json_t *access_show_grant_json(const Lightcone__V1__Grant *grant);
-json_t *access_show_grants_json(Lightcone__V1__Grant *const *grants, size_t count);
-void access_show_grants(struct cli *cli, Lightcone__V1__Grant *const *grants, size_t count);
-#define ACCESS_TOKEN_FIELDS "id user expires:time expired by at:time"
+struct columns *access_show_grants(struct cli *cli, Lightcone__V1__Grant *const *grants,
+                                   size_t count);
+#define ACCESS_GRANT_LAYOUT ">ID, USER, ROLE, KEYSPACE, PREFIX, ~BY, ~AT"
+#define ACCESS_TOKEN_FIELDS \
+    "id[ID] user[USER] expires:time[EXPIRES|never] expired by[BY|-] at:time[AT]"
 
 // Warns of each node that has not confirmed a change.
 void access_show_behind(struct cli *cli, const uint32_t *nodes, size_t count);

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The `cert` commands. Each lists the certificates that it made, and says what is next.
 #include "api/cli/access/cert/cert.h"
+#include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/text.h"
+#include "api/toolkit/session/columns.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/tls/tls_set.h"
 
@@ -47,86 +49,53 @@ static int64_t days_left(const struct job *job, const struct cert_info *info) {
     return (info->ends_s - job->request.now_s) / DAY_S;
 }
 
-static json_t *info_json(const struct job *job, const struct cert_info *info) {
+static void describe(struct columns *out, const struct job *job, const struct cert_info *info) {
     char text[TEXT_SIZE];
     char uri[TLS_URI_SIZE];
-    json_t *object = json_object();
-    cli_json_bytes(object, "source", slice_from_string(info->source));
-    cli_json_string(object, "kind", kind_of(info));
-    cli_json_string(object, "cluster", info->name.cluster[0] != '\0' ? info->name.cluster : NULL);
-    cli_json_string(object, "name", name_of(info));
-    cli_json_string(object, "uri",
+    columns_bytes(out, "SOURCE", "source", slice_from_string(info->source));
+    columns_text(out, "KIND", "kind", kind_of(info));
+    columns_text(out, "CLUSTER", "cluster",
+                 info->name.cluster[0] != '\0' ? info->name.cluster : NULL);
+    columns_text(out, "NAME", "name", name_of(info));
+    cli_json_string(out->json, "uri",
                     info->name.kind != TLS_NONE ? tls_name_format(&info->name, uri) : NULL);
-    json_t *hosts = cli_json_array(object, "hosts");
+    json_t *hosts = cli_json_array(out->json, "hosts");
+    const char *joined = "";
     for (size_t i = 0; i < info->host_count; i++) {
         (void)json_array_append_new(hosts, json_string(info->hosts[i]));
+        joined = arena_format("%s%s%s", joined, i == 0 ? "" : ",", info->hosts[i]);
     }
-    cli_json_string(object, "issuer", info->issuer);
-    cli_json_string(object, "serial", info->serial);
-    cli_json_string(object, "sha256", info->sha256);
-    cli_json_string(object, "begins", tls_time_format(info->begins_s, text));
-    cli_json_string(object, "expires", tls_time_format(info->ends_s, text));
-    (void)json_object_set_new(object, "days_left", json_integer(days_left(job, info)));
-    cli_json_string(object, "state", state_names[info->state]);
+    columns_text(out, "HOSTS|-", NULL, joined);
+    columns_text(out, "CA", "issuer", info->issuer);
+    cli_json_string(out->json, "serial", info->serial);
+    cli_json_string(out->json, "sha256", info->sha256);
+    cli_json_string(out->json, "begins", tls_time_format(info->begins_s, text));
+    cli_json_string(out->json, "expires", tls_time_format(info->ends_s, text));
+    columns_cell(out, "EXPIRES", "%.10s", text);
+    cli_json_set(out->json, "days_left", json_integer(days_left(job, info)));
+    columns_cell(out, "DAYS", "%" PRId64, days_left(job, info));
+    columns_text(out, "STATE", "state", state_names[info->state]);
     if (info->problem.status != STATUS_OK) {
-        cli_json_bytes(object, "problem", slice_from_string(info->problem.message));
+        cli_json_bytes(out->json, "problem", slice_from_string(info->problem.message));
     }
-    return object;
 }
 
-static void print_json(const struct job *job) {
-    json_t *list = json_array();
+static void show(struct job *job) {
+    struct cli *cli = job->cli;
+    struct columns *out = columns_create(cli);
     for (size_t i = 0; i < job->list.count; i++) {
-        (void)json_array_append_new(list, info_json(job, &job->list.items[i]));
+        describe(columns_row(out), job, &job->list.items[i]);
     }
-    json_t *object = json_pack("{s:o}", "certificates", list);
-    if (job->next.size > 0) { cli_json_bytes(object, "next", buf_slice(&job->next)); }
-    cli_print_json(job->cli, object);
-}
-
-static void warn_of_problems(struct job *job) {
+    json_t *more = json_object();
+    if (job->next.size > 0) { cli_json_bytes(more, "next", buf_slice(&job->next)); }
+    columns_show(out, "certificates", more,
+                 "KIND, NAME, CLUSTER, CA, EXPIRES, >DAYS, STATE, ~SOURCE, ~HOSTS");
     for (size_t i = 0; i < job->list.count; i++) {
         const struct err *problem = &job->list.items[i].problem;
-        if (problem->status != STATUS_OK) { cli_warn(job->cli, "%s", problem->message); }
+        if (problem->status != STATUS_OK) { cli_warn(cli, "%s", problem->message); }
     }
-}
-
-static void print_table(struct job *job) {
-    static const struct table_column columns[] = {{.title = "KIND"},
-                                                  {.title = "NAME"},
-                                                  {.title = "CLUSTER"},
-                                                  {.title = "CA"},
-                                                  {.title = "EXPIRES"},
-                                                  {.title = "DAYS", .right = true},
-                                                  {.title = "STATE"},
-                                                  {.title = "SOURCE", .elastic = true},
-                                                  {.title = "HOSTS", .elastic = true}};
-    char text[TEXT_SIZE];
-    struct table table;
-    struct buf hosts;
-    buf_init(&hosts, TEXT_BUF_MAX);
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    for (size_t i = 0; i < job->list.count; i++) {
-        const struct cert_info *info = &job->list.items[i];
-        buf_reset(&hosts);
-        for (size_t k = 0; k < info->host_count; k++) {
-            text_addf(&hosts, "%s%s", k == 0 ? "" : ",", info->hosts[k]);
-        }
-        table_cell(&table, "%s", kind_of(info));
-        table_cell(&table, "%s", name_of(info));
-        table_cell(&table, "%s", info->name.cluster[0] != '\0' ? info->name.cluster : "-");
-        table_cell(&table, "%s", info->issuer);
-        table_cell(&table, "%.10s", tls_time_format(info->ends_s, text));
-        table_cell(&table, "%" PRId64, days_left(job, info));
-        table_cell(&table, "%s", state_names[info->state]);
-        table_cell_bytes(&table, slice_from_string(info->source));
-        table_cell_bytes(&table, hosts.size > 0 ? buf_slice(&hosts) : SLICE_LITERAL("-"));
-    }
-    cli_print_table(job->cli, &table);
-    buf_deinit(&hosts);
-    warn_of_problems(job);
-    if (job->next.size > 0 && !job->cli->quiet) {
-        (void)fprintf(job->cli->out, "\nnext: %s\n", text_string(&job->next));
+    if (cli->format == CLI_TABLE && job->next.size > 0 && !cli->quiet) {
+        (void)fprintf(cli->out, "\nnext: %s\n", text_string(&job->next));
     }
 }
 
@@ -150,12 +119,7 @@ static enum cli_exit report(struct job *job, enum status st) {
         const char *hint = job->next.size > 0 ? text_string(&job->next) : NULL;
         return end(job, cli_fail_err(job->cli, &job->err, hint));
     }
-    if (job->cli->format == CLI_JSON) {
-        print_json(job);
-        warn_of_problems(job);
-    } else {
-        print_table(job);
-    }
+    show(job);
     return end(job, CLI_OK);
 }
 

@@ -5,7 +5,7 @@
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/tls/tls_keeper.h"
@@ -13,7 +13,7 @@
 
 #include <inttypes.h>
 
-#define FIELDS "id subject key_sha256 older_than_s:null by at:time"
+#define FIELDS "id[ID] subject[SUBJECT] key_sha256 older_than_s:null by[BY|-] at:time[AT]"
 
 enum { SCOPE_SIZE = 64 };
 
@@ -110,31 +110,6 @@ const struct cli_command commands_cert_revoke = {
 
 // --- cert revoked ---
 
-static void print_table(struct cli *cli, const Lightcone__V1__RevocationListResponse *list) {
-    static const struct table_column columns[] = {
-        {.title = "ID", .right = true},
-        {.title = "SUBJECT"},
-        {.title = "REVOKED"},
-        {.title = "BY", .elastic = true},
-        {.title = "AT", .elastic = true},
-    };
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    for (size_t i = 0; i < list->n_revocations; i++) {
-        const Lightcone__V1__Revocation *item = list->revocations[i];
-        table_cell(&table, "%" PRIu64, item->id);
-        table_cell(&table, "%s", item->subject);
-        table_cell(&table, "%s", scope_of(item, (char[SCOPE_SIZE]){0}));
-        table_cell(&table, "%s", item->by[0] != '\0' ? item->by : "-");
-        table_cell(&table, "%s", text_format_timestamp(item->at, (char[TEXT_SIZE]){0}));
-    }
-    cli_print_table(cli, &table);
-}
-
-static json_t *list_json(const Lightcone__V1__RevocationListResponse *list) {
-    return json_of(list, "revocations{" FIELDS "}");
-}
-
 static enum cli_exit run_revoked(struct cli *cli) {
     if (args_has(&cli->args, "remove")) {
         Lightcone__V1__CertRevokeRequest request = LIGHTCONE__V1__CERT_REVOKE_REQUEST__INIT;
@@ -143,7 +118,14 @@ static enum cli_exit run_revoked(struct cli *cli) {
     }
     const Lightcone__V1__RevocationListResponse *list =
         ASK(cli, RevocationList, NULL, NULL, .direct = true);
-    return SHOW(cli, list, print_table, list_json);
+    if (list == NULL) { return cli->failure; }
+    struct columns *out = columns_create(cli);
+    for (size_t i = 0; i < list->n_revocations; i++) {
+        columns_fields(columns_row(out), list->revocations[i], FIELDS);
+        columns_cell(out, "REVOKED", "%s", scope_of(list->revocations[i], (char[SCOPE_SIZE]){0}));
+    }
+    columns_show(out, "revocations", NULL, ">ID, SUBJECT, REVOKED, ~BY, ~AT");
+    return CLI_OK;
 }
 
 static const struct args_option revoked_options[] = {

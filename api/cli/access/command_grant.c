@@ -4,7 +4,7 @@
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/operation.h"
 #include "api/toolkit/session/range.h"
 
@@ -42,9 +42,10 @@ static enum cli_exit send_add(struct cli *cli, const Lightcone__V1__GrantAddRequ
         ASK(cli, GrantAdd, request, NULL, .direct = true);
     if (response == NULL) { return cli->failure; }
     if (response->grant != NULL) {
-        json_t *object = access_show_grant_json(response->grant);
+        struct columns *grant = access_show_grants(cli, &response->grant, 1);
+        json_t *object = json_incref(grant->json);
         cli_json_bool(object, "existed", response->existed);
-        if (cli->format == CLI_TABLE) { access_show_grants(cli, &response->grant, 1); }
+        columns_print(grant, ACCESS_GRANT_LAYOUT);
         if (response->existed) { cli_warn(cli, "%s already has this grant", request->user); }
         access_show_change(cli, object, response);
     }
@@ -157,14 +158,8 @@ static enum cli_exit run_list(struct cli *cli) {
     const Lightcone__V1__GrantListResponse *list =
         ASK(cli, GrantList, &request, NULL, .direct = true);
     if (list == NULL) { return cli->failure; }
-    if (cli->format == CLI_JSON) {
-        json_t *object =
-            json_pack("{s:o}", "grants", access_show_grants_json(list->grants, list->n_grants));
-        cli_json_u64(object, "auth_version", list->auth_version);
-        cli_print_json(cli, object);
-    } else {
-        access_show_grants(cli, list->grants, list->n_grants);
-    }
+    columns_show(access_show_grants(cli, list->grants, list->n_grants), "grants",
+                 json_of(list, "auth_version"), ACCESS_GRANT_LAYOUT);
     return CLI_OK;
 }
 

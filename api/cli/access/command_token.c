@@ -4,7 +4,7 @@
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/operation.h"
 
 #include <inttypes.h>
@@ -115,40 +115,20 @@ const struct cli_command commands_token_revoke = {
 
 // --- token list ---
 
-static void print_table(struct cli *cli, const Lightcone__V1__TokenListResponse *list) {
-    static const struct table_column columns[] = {
-        {.title = "ID", .right = true},
-        {.title = "USER"},
-        {.title = "STATE"},
-        {.title = "EXPIRES"},
-        {.title = "BY", .elastic = true},
-        {.title = "AT", .elastic = true},
-    };
-    char text[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    for (size_t i = 0; i < list->n_tokens; i++) {
-        const Lightcone__V1__Token *token = list->tokens[i];
-        table_cell(&table, "%" PRIu64, token->id);
-        table_cell(&table, "%s", token->user);
-        table_cell(&table, "%s", token->expired ? "expired" : "valid");
-        table_cell(&table, "%s", expiry_of(token, text));
-        table_cell(&table, "%s", token->by[0] != '\0' ? token->by : "-");
-        table_cell(&table, "%s", text_format_timestamp(token->at, text));
-    }
-    cli_print_table(cli, &table);
-}
-
-static json_t *list_json(const Lightcone__V1__TokenListResponse *list) {
-    return json_of(list, "tokens{" ACCESS_TOKEN_FIELDS "} auth_version");
-}
-
 static enum cli_exit run_list(struct cli *cli) {
     Lightcone__V1__TokenListRequest request = LIGHTCONE__V1__TOKEN_LIST_REQUEST__INIT;
     if (cli->args.operand_count > 0) { request.user = cli->args.operands[0]; }
     const Lightcone__V1__TokenListResponse *list =
         ASK(cli, TokenList, &request, NULL, .direct = true);
-    return SHOW(cli, list, print_table, list_json);
+    if (list == NULL) { return cli->failure; }
+    struct columns *out = columns_create(cli);
+    for (size_t i = 0; i < list->n_tokens; i++) {
+        columns_fields(columns_row(out), list->tokens[i], ACCESS_TOKEN_FIELDS);
+        columns_cell(out, "STATE", "%s", list->tokens[i]->expired ? "expired" : "valid");
+    }
+    columns_show(out, "tokens", json_of(list, "auth_version"),
+                 ">ID, USER, STATE, EXPIRES, ~BY, ~AT");
+    return CLI_OK;
 }
 
 const struct cli_command commands_token_list = {

@@ -4,51 +4,38 @@
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-static json_t *me_json(const Lightcone__V1__WhoAmIResponse *me) {
-    json_t *object = json_of(me, "user:null proof token{" ACCESS_TOKEN_FIELDS "}");
-    cli_json_string(object, "role", access_show_role(me->role));
-    cli_json_set(object, "grants", access_show_grants_json(me->grants, me->n_grants));
-    return json_fields(object, me, "auth auth_version");
-}
-
-static void print_table(struct cli *cli, const Lightcone__V1__WhoAmIResponse *me) {
-    static const struct table_column columns[] = {{.title = ""}, {.title = ""}};
+static enum cli_exit run(struct cli *cli) {
+    const Lightcone__V1__WhoAmIResponse *me = ASK(cli, WhoAmI, NULL, NULL, .direct = true);
+    if (me == NULL) { return cli->failure; }
     const char *role = access_show_role(me->role);
     const bool plain = strcmp(me->proof, "plain") == 0;
     char text[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, 2);
-    TABLE_FIELD(&table, "user", "%s", me->user[0] != '\0' ? me->user : "-");
-    table_cell(&table, "credential");
+    struct columns *grants = access_show_grants(cli, me->grants, me->n_grants);
+    struct columns *out = columns_row(columns_create(cli));
+    columns_fields(out, me, "user:null[user|-] proof token{" ACCESS_TOKEN_FIELDS "}");
     if (me->token != NULL) {
-        table_cell(&table, "token %" PRIu64 ", expires: %s", me->token->id,
-                   me->token->expires != 0 ? text_format_timestamp(me->token->expires, text)
-                                           : "never");
+        columns_cell(out, "credential", "token %" PRIu64 ", expires: %s", me->token->id,
+                     me->token->expires != 0 ? text_format_timestamp(me->token->expires, text)
+                                             : "never");
     } else {
-        table_cell(&table, "%s", plain ? "not required: the node does not use TLS" : me->proof);
+        columns_cell(out, "credential", "%s",
+                     plain ? "not required: the node does not use TLS" : me->proof);
     }
-    TABLE_FIELD(&table, "role", "%s",
-                role != NULL       ? role
-                : me->n_grants > 0 ? "as granted"
-                                   : "none");
+    columns_text(out, "role", "role", role);
+    if (role == NULL) { columns_cell(out, "role", "%s", me->n_grants > 0 ? "as granted" : "none"); }
+    cli_json_set(out->json, "grants", columns_json(grants));
+    columns_fields(out, me, "auth auth_version");
     if (!plain && strcmp(me->auth, "log") == 0) {
-        TABLE_FIELD(&table, "auth", "log: unauthorized requests are logged but allowed");
+        columns_cell(out, "auth", "log: unauthorized requests are logged but allowed");
     }
-    table_print_fields(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
-    if (me->n_grants == 0) { return; }
-    (void)fputc('\n', cli->out);
-    access_show_grants(cli, me->grants, me->n_grants);
-}
-
-static enum cli_exit run(struct cli *cli) {
-    const Lightcone__V1__WhoAmIResponse *me = ASK(cli, WhoAmI, NULL, NULL, .direct = true);
-    return SHOW(cli, me, print_table, me_json);
+    columns_show_record(out);
+    if (me->n_grants > 0) { columns_print_below(grants, ACCESS_GRANT_LAYOUT); }
+    return CLI_OK;
 }
 
 const struct cli_command commands_whoami = {

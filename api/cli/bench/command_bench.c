@@ -7,6 +7,7 @@
 #include "api/toolkit/bulk/bulk.h"
 #include "api/toolkit/formats/journal.h"
 #include "api/toolkit/session/call.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/home.h"
 #include "api/toolkit/session/session.h"
 #include "dataplane/base/assert.h"
@@ -81,25 +82,32 @@ static enum cli_exit load(struct cli *cli, const struct bench *bench) {
 // --- Reports
 
 static const double percentiles[] = {50, 90, 99, 99.9};
+static const char *const percentile_columns[] = {"P50:ns", "P90:ns", "P99:ns", "P99.9:ns"};
 static const char *const percentile_names[] = {"p50_ns", "p90_ns", "p99_ns", "p999_ns"};
 enum { PERCENTILE_COUNT = sizeof(percentiles) / sizeof(percentiles[0]) };
-
-static json_t *histogram_json(const struct histogram *histogram) {
-    json_t *object = json_object();
-    cli_json_u64(object, "operations", histogram->count);
-    cli_json_u64(object, "mean_ns", histogram_mean(histogram));
-    for (size_t i = 0; i < PERCENTILE_COUNT; i++) {
-        cli_json_u64(object, percentile_names[i], histogram_percentile(histogram, percentiles[i]));
-    }
-    cli_json_u64(object, "max_ns", histogram->ns_max);
-    return object;
-}
 
 static double rate(const struct bench_result *result, uint64_t operations) {
     return (double)operations / ((double)result->elapsed_ns / 1e9);
 }
 
-static void print_json(struct cli *cli, const struct bench *bench) {
+// Adds the member `name` to the object. The table omits an operation that did not run.
+static void describe(struct columns *table, json_t *object, const char *name,
+                     const struct bench_result *result, const struct histogram *histogram) {
+    struct columns *out =
+        histogram->count > 0 ? columns_row(table) : COLUMNS_MEMBERS_OF(json_object());
+    columns_text(out, "OP", NULL, name);
+    columns_number(out, "COUNT:count", "operations", histogram->count);
+    columns_number(out, "PER SECOND:count", NULL, (uint64_t)rate(result, histogram->count));
+    cli_json_u64(out->json, "mean_ns", histogram_mean(histogram));
+    for (size_t i = 0; i < PERCENTILE_COUNT; i++) {
+        columns_number(out, percentile_columns[i], percentile_names[i],
+                       histogram_percentile(histogram, percentiles[i]));
+    }
+    columns_number(out, "MAX:ns", "max_ns", histogram->ns_max);
+    cli_json_set(object, name, out == table ? json_incref(out->json) : out->json);
+}
+
+static void print(struct cli *cli, const struct bench *bench) {
     const struct bench_result *result = &bench->result;
     uint64_t operations = result->put.count + result->get.count;
     json_t *object = json_object();
@@ -115,44 +123,14 @@ static void print_json(struct cli *cli, const struct bench *bench) {
     cli_json_u64(object, "aborted", result->aborted);
     cli_json_u64(object, "unknown", result->unknown);
     cli_json_u64(object, "longest_pause_ns", result->longest_pause_ns);
-    (void)json_object_set_new(object, "put", histogram_json(&result->put));
-    (void)json_object_set_new(object, "get", histogram_json(&result->get));
-    cli_print_json(cli, object);
-}
-
-static void add_row(struct table *table, const char *name, const struct bench_result *result,
-                    const struct histogram *histogram) {
-    char text[TEXT_SIZE];
-    if (histogram->count == 0) { return; }
-    table_cell(table, "%s", name);
-    table_cell(table, "%s", text_format_count(histogram->count, text));
-    table_cell(table, "%s", text_format_count((uint64_t)rate(result, histogram->count), text));
-    for (size_t i = 0; i < PERCENTILE_COUNT; i++) {
-        uint64_t ns = histogram_percentile(histogram, percentiles[i]);
-        table_cell(table, "%s", units_format_duration(ns, text));
-    }
-    table_cell(table, "%s", units_format_duration(histogram->ns_max, text));
-}
-
-static void print_table(struct cli *cli, const struct bench *bench) {
-    static const struct table_column columns[] = {
-        {.title = "OP"},
-        {.title = "COUNT", .right = true},
-        {.title = "PER SECOND", .right = true},
-        {.title = "P50", .right = true},
-        {.title = "P90", .right = true},
-        {.title = "P99", .right = true},
-        {.title = "P99.9", .right = true},
-        {.title = "MAX", .right = true},
-    };
-    const struct bench_result *result = &bench->result;
+    struct columns *table = columns_create(cli);
+    describe(table, object, "put", result, &result->put);
+    describe(table, object, "get", result, &result->get);
+    columns_end(cli, object);
+    if (cli->format == CLI_JSON) { return; }
     char size[TEXT_SIZE];
     char text[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    add_row(&table, "put", result, &result->put);
-    add_row(&table, "get", result, &result->get);
-    cli_print_table(cli, &table);
+    columns_print(table, "OP, >COUNT, >PER SECOND, >P50, >P90, >P99, >P99.9, >MAX");
     (void)fprintf(cli->out,
                   "\n%" PRIu32 " in flight, values of %s, %s mode; longest pause "
                   "%s\n",
@@ -175,11 +153,7 @@ static enum cli_exit report(struct cli *cli, const struct bench *bench) {
         }
         return cli_fail_err(cli, &err, "lightcone cluster status");
     }
-    if (cli->format == CLI_JSON) {
-        print_json(cli, bench);
-    } else {
-        print_table(cli, bench);
-    }
+    print(cli, bench);
     return CLI_OK;
 }
 

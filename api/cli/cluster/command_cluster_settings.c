@@ -3,7 +3,7 @@
 #include "api/cli/access/access_show.h"
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "dataplane/base/units.h"
 
 #include <string.h>
@@ -20,24 +20,18 @@ static char *convert(const char *name, char *text, bool with_unit, char out[UNIT
     return units_format(value, with_unit ? range.unit : UNITS_NONE, out);
 }
 
-static void print_table(struct cli *cli, const Lightcone__V1__ClusterSettingsResponse *list) {
-    static const struct table_column columns[] = {
-        {.title = "SETTING"},
-        {.title = "VALUE", .right = true},
-        {.title = "DEFAULT", .right = true},
-        {.title = "MEANING", .elastic = true},
-    };
-    struct table table;
-    table_init(&table, columns, 4);
+static void show(struct cli *cli, const Lightcone__V1__ClusterSettingsResponse *list) {
+    struct columns *out = columns_create(cli);
     for (size_t i = 0; i < list->n_settings; i++) {
-        const Lightcone__V1__Setting *setting = list->settings[i];
+        const Lightcone__V1__Setting *it = list->settings[i];
         char text[UNITS_TEXT_SIZE];
-        table_cell(&table, "%s", setting->name);
-        table_cell(&table, "%s", convert(setting->name, setting->value, true, text));
-        table_cell(&table, "%s", convert(setting->name, setting->default_value, true, text));
-        table_cell(&table, "%s", setting->help);
+        columns_fields(columns_row(out), it,
+                       "name[SETTING] value default=default_value help[MEANING]");
+        columns_cell(out, "VALUE", "%s", convert(it->name, it->value, true, text));
+        columns_cell(out, "DEFAULT", "%s", convert(it->name, it->default_value, true, text));
     }
-    cli_print_table(cli, &table);
+    columns_show(out, "settings", json_of(list, "nodes_behind"),
+                 "SETTING, >VALUE, >DEFAULT, ~MEANING");
 }
 
 static enum cli_exit run_settings(struct cli *cli) {
@@ -62,12 +56,7 @@ static enum cli_exit run_settings(struct cli *cli) {
     const Lightcone__V1__ClusterSettingsResponse *list =
         ASK(cli, ClusterSettings, &request, NULL, .direct = true);
     if (list == NULL) { return cli->failure; }
-    if (cli->format == CLI_JSON) {
-        cli_print_json(
-            cli, json_of(list, "settings{name value default=default_value help} nodes_behind"));
-    } else {
-        print_table(cli, list);
-    }
+    show(cli, list);
     access_show_behind(cli, list->nodes_behind, list->n_nodes_behind);
     return CLI_OK;
 }

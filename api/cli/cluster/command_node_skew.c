@@ -5,8 +5,8 @@
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/gather.h"
-#include "api/toolkit/session/json_fields.h"
 
 #include <inttypes.h>
 
@@ -17,104 +17,72 @@ static const char *time_state(const Lightcone__V1__NodeSkewResponse *skew) {
 
 // --- One node
 
-static void print_verdict(struct cli *cli, const Lightcone__V1__NodeSkewResponse *skew) {
-    static const struct table_column columns[] = {{.title = "FIELD"}, {.title = "VALUE"}};
+static void describe_verdict(struct columns *out, const Lightcone__V1__NodeSkewResponse *skew) {
     char text[TEXT_SIZE];
     char low[TEXT_SIZE];
     char high[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, 2);
-    TABLE_FIELD(&table, "clock", "%s: %s", admin_json_skew_state(skew->state), skew->reason);
-    table_cell(&table, "majority");
+    columns_cell(out, "clock", "%s: %s", admin_json_skew_state(skew->state), skew->reason);
     if (skew->majority != 0) {
-        table_cell(&table, "%" PRIu32 " of %" PRIu32 " nodes, within %s to %s of this node",
-                   skew->agreeing_count, skew->node_count,
-                   text_format_offset(skew->majority_low_us, low),
-                   text_format_offset(skew->majority_high_us, high));
+        columns_cell(
+            out, "majority", "%" PRIu32 " of %" PRIu32 " nodes, within %s to %s of this node",
+            skew->agreeing_count, skew->node_count, text_format_offset(skew->majority_low_us, low),
+            text_format_offset(skew->majority_high_us, high));
     } else {
-        table_cell(&table, "none: %" PRIu32 " of %" PRIu32 " clocks agree", skew->agreeing_count,
-                   skew->node_count);
+        columns_cell(out, "majority", "none: %" PRIu32 " of %" PRIu32 " clocks agree",
+                     skew->agreeing_count, skew->node_count);
     }
-    table_cell(&table, "error");
     if (skew->outside_us > 0) {
-        table_cell(&table, "%s outside the majority",
-                   units_format_duration(skew->outside_us * 1000, text));
+        columns_cell(out, "error", "%s outside the majority",
+                     units_format_duration(skew->outside_us * 1000, text));
     } else if (skew->error_us > 0) {
-        table_cell(&table, "at most %s from any of them",
-                   units_format_duration(skew->error_us * 1000, text));
+        columns_cell(out, "error", "at most %s from any of them",
+                     units_format_duration(skew->error_us * 1000, text));
     } else {
-        table_cell(&table, "unknown");
+        columns_cell(out, "error", "unknown");
     }
-    TABLE_FIELD(&table, "coordinator", "%s", skew->may_coordinate != 0 ? "yes" : "no");
-    TABLE_FIELD(&table, "time", "%s", time_state(skew));
-    table_cell(&table, "kernel");
+    columns_cell(out, "coordinator", "%s", skew->may_coordinate != 0 ? "yes" : "no");
+    columns_cell(out, "time", "%s", time_state(skew));
     if (skew->kernel_known != 0) {
-        table_cell(&table, "%ssynchronized, offset %s, error %s, at most %s",
-                   skew->kernel_synchronized != 0 ? "" : "not ",
-                   text_format_offset(skew->kernel_offset_us, text),
-                   units_format_duration(skew->kernel_error_us * 1000, low),
-                   units_format_duration(skew->kernel_error_max_us * 1000, high));
+        columns_cell(out, "kernel", "%ssynchronized, offset %s, error %s, at most %s",
+                     skew->kernel_synchronized != 0 ? "" : "not ",
+                     text_format_offset(skew->kernel_offset_us, text),
+                     units_format_duration(skew->kernel_error_us * 1000, low),
+                     units_format_duration(skew->kernel_error_max_us * 1000, high));
     } else {
-        table_cell(&table, "unknown: adjtimex is not permitted");
+        columns_cell(out, "kernel", "unknown: adjtimex is not permitted");
     }
-    TABLE_FIELD(&table, "mark", "%s", text_format_timestamp(skew->clock_mark, text));
+    columns_cell(out, "mark", "%s", text_format_timestamp(skew->clock_mark, text));
     if (skew->dev_offset_ms != 0) {
-        TABLE_FIELD(&table, "shifted", "%s, by `dev skew`",
-                    text_format_offset(skew->dev_offset_ms * 1000, text));
+        columns_cell(out, "shifted", "%s, by `dev skew`",
+                     text_format_offset(skew->dev_offset_ms * 1000, text));
     }
-    table_print_fields(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
 }
 
-static void print_peers(struct cli *cli, const Lightcone__V1__NodeSkewResponse *skew) {
-    static const struct table_column columns[] = {
-        {.title = "PEER", .right = true},     {.title = "OFFSET", .right = true},
-        {.title = "ERROR", .right = true},    {.title = "RTT", .right = true},
-        {.title = "AGE", .right = true},      {.title = "CLOCK"},
-        {.title = "TOO FAST", .right = true},
-    };
-    char text[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, 7);
+// Adds the members that both forms of the command print, and returns the peers.
+static struct columns *describe(struct cli *cli, json_t *object,
+                                const Lightcone__V1__NodeSkewResponse *skew) {
+    struct columns *peers = columns_create(cli);
     for (size_t i = 0; i < skew->n_peers; i++) {
         const Lightcone__V1__SkewPeer *peer = skew->peers[i];
-        table_cell(&table, "%" PRIu32, peer->node);
-        if (peer->measured != 0) {
-            table_cell(&table, "%s", text_format_offset(peer->offset_us, text));
-            table_cell(&table, "%s", units_format_duration(peer->error_us * 1000, text));
-            table_cell(&table, "%s", units_format_duration(peer->round_trip_us * 1000, text));
-            table_cell(&table, "%s", units_format_duration(peer->age_us * 1000, text));
-            table_cell(&table, "%s", peer->agrees != 0 ? "majority" : "outlier");
-        } else {
-            for (int column = 0; column < 4; column++) {
-                table_cell(&table, "-");
-            }
-            table_cell(&table, "silent");
-        }
-        table_cell(&table, "%" PRIu64, peer->physics_violations);
+        columns_fields(columns_row(peers), peer,
+                       "node[PEER] measured measured(offset_us[OFFSET:offset] error_us[ERROR:us] "
+                       "round_trip_us[RTT:us] age_us[AGE:us] agrees) physics_violations[TOO FAST]");
+        columns_cell(peers, "CLOCK", "%s",
+                     peer->measured == 0 ? "silent"
+                     : peer->agrees != 0 ? "majority"
+                                         : "outlier");
     }
-    cli_print_table(cli, &table);
-}
-
-static json_t *skew_json(const Lightcone__V1__NodeSkewResponse *skew) {
-    json_t *object =
-        json_of(skew, "node state reason node_count agreeing_count majority majority_low_us "
+    (void)json_fields(object, skew,
+                      "node state reason node_count agreeing_count majority majority_low_us "
                       "majority_high_us outside_us error_us may_coordinate unconfirmed in_doubt "
                       "clock_mark:time dev_offset_ms");
     cli_json_string(object, "kernel", NULL);  // replaced below, if it is known
-    return json_fields(object, skew,
-                       "kernel_known(kernel={synchronized=kernel_synchronized "
-                       "offset_us=kernel_offset_us error_us=kernel_error_us "
-                       "error_max_us=kernel_error_max_us}) peers{node measured measured(offset_us "
-                       "error_us round_trip_us age_us agrees) physics_violations}");
-}
-
-static void print_one(struct cli *cli, const Lightcone__V1__NodeSkewResponse *skew) {
-    print_verdict(cli, skew);
-    if (skew->n_peers > 0) {
-        (void)fputc('\n', cli->out);
-        print_peers(cli, skew);
-    }
+    (void)json_fields(object, skew,
+                      "kernel_known(kernel={synchronized=kernel_synchronized "
+                      "offset_us=kernel_offset_us error_us=kernel_error_us "
+                      "error_max_us=kernel_error_max_us})");
+    cli_json_set(object, "peers", columns_json(peers));
+    return peers;
 }
 
 static enum cli_exit show_one(struct cli *cli, uint32_t node) {
@@ -122,7 +90,15 @@ static enum cli_exit show_one(struct cli *cli, uint32_t node) {
     request.node = node;
     const Lightcone__V1__NodeSkewResponse *skew =
         ASK(cli, NodeSkew, &request, "lightcone node list; lightcone dev status", .node = node);
-    return SHOW(cli, skew, print_one, skew_json);
+    if (skew == NULL) { return cli->failure; }
+    struct columns *out = columns_row(columns_create(cli));
+    const struct columns *peers = describe(cli, out->json, skew);
+    describe_verdict(out, skew);
+    columns_show_record(out);
+    if (skew->n_peers > 0) {
+        columns_print_below(peers, ">PEER, >OFFSET, >ERROR, >RTT, >AGE, CLOCK, >TOO FAST");
+    }
+    return CLI_OK;
 }
 
 // --- All nodes
@@ -135,64 +111,29 @@ static uint64_t violations_of(const Lightcone__V1__NodeSkewResponse *skew) {
     return count;
 }
 
-static void add_row(struct table *table, const Lightcone__V1__NodeSkewResponse *skew) {
-    table_cell(table, "%" PRIu32, skew->node);
-    table_cell(table, "%s", admin_json_skew_state(skew->state));
+static void describe_reply(struct cli *cli, struct columns *out, const struct call_reply *reply) {
+    const Lightcone__V1__NodeSkewResponse *skew = reply->response;
+    columns_number(out, "NODE", "node", skew != NULL ? skew->node : reply->node);
+    if (skew == NULL) {
+        columns_cell(out, "CLOCK", "no response");
+        columns_text(out, "REASON", "error", reply->err.message);
+        return;
+    }
+    (void)describe(cli, out->json, skew);
+    columns_fields(out, skew, "state[CLOCK] may_coordinate[COORDINATOR]");
     char text[TEXT_SIZE];
     if (skew->outside_us > 0) {
-        table_cell(table, "%s outside", units_format_duration(skew->outside_us * 1000, text));
-    } else if (skew->error_us > 0) {
-        table_cell(table, "%s", units_format_duration(skew->error_us * 1000, text));
+        columns_cell(out, "ERROR", "%s outside",
+                     units_format_duration(skew->outside_us * 1000, text));
     } else {
-        table_cell(table, "-");
+        columns_number(out, "ERROR:us|-", NULL, skew->error_us);
     }
-    table_cell(table, "%s", skew->may_coordinate != 0 ? "yes" : "no");
-    table_cell(table, "%s",
-               skew->kernel_known == 0          ? "unknown"
-               : skew->kernel_synchronized != 0 ? "synchronized"
-                                                : "not synchronized");
-    table_cell(table, "%" PRIu64, violations_of(skew));
-    table_cell(table, "%s%s", skew->in_doubt != 0 ? "in doubt: " : "", skew->reason);
-}
-
-static void add_silent(struct table *table, const struct call_reply *reply) {
-    table_cell(table, "%" PRIu32, reply->node);
-    table_cell(table, "no response");
-    for (int column = 0; column < 4; column++) {
-        table_cell(table, "-");
-    }
-    table_cell(table, "%s", reply->err.message);
-}
-
-static void print_all(struct cli *cli, const struct gather *all) {
-    static const struct table_column columns[] = {
-        {.title = "NODE", .right = true},
-        {.title = "CLOCK"},
-        {.title = "ERROR", .right = true},
-        {.title = "COORDINATOR"},
-        {.title = "KERNEL"},
-        {.title = "TOO FAST", .right = true},
-        {.title = "REASON", .elastic = true},
-    };
-    struct table table;
-    table_init(&table, columns, 7);
-    for (const struct call_reply *it = all->answers; it < all->answers + all->count; it++) {
-        if (it->response != NULL) {
-            add_row(&table, it->response);
-        } else {
-            add_silent(&table, it);
-        }
-    }
-    cli_print_table(cli, &table);
-}
-
-static json_t *all_json(const struct gather *all) {
-    json_t *nodes = gather_nodes_json(all);
-    for (size_t i = 0; i < all->count; i++) {
-        if (all->answers[i].response == NULL) { continue; }
-        (void)json_array_set_new(nodes, i, skew_json(all->answers[i].response));
-    }
-    return json_pack("{s:o}", "nodes", nodes);
+    columns_cell(out, "KERNEL", "%s",
+                 skew->kernel_known == 0          ? "unknown"
+                 : skew->kernel_synchronized != 0 ? "synchronized"
+                                                  : "not synchronized");
+    columns_number(out, "TOO FAST", NULL, violations_of(skew));
+    columns_cell(out, "REASON", "%s%s", skew->in_doubt != 0 ? "in doubt: " : "", skew->reason);
 }
 
 static enum cli_exit show_all(struct cli *cli) {
@@ -206,11 +147,12 @@ static enum cli_exit show_all(struct cli *cli) {
         all.answers[i].request = &requests[i].base;
     }
     call_each(cli->session, CALL_OF(NodeSkew, NULL, NULL), all.answers, all.count);
-    if (cli->format == CLI_JSON) {
-        cli_print_json(cli, all_json(&all));
-    } else {
-        print_all(cli, &all);
+    struct columns *out = columns_create(cli);
+    for (size_t i = 0; i < all.count; i++) {
+        describe_reply(cli, columns_row(out), &all.answers[i]);
     }
+    columns_show(out, "nodes", NULL,
+                 ">NODE, CLOCK, >ERROR, COORDINATOR, KERNEL, >TOO FAST, ~REASON");
     return CLI_OK;
 }
 

@@ -4,11 +4,10 @@
 
 #include "api/cli/dev/dev_trips.h"
 #include "api/toolkit/base/parallel.h"
-#include "api/toolkit/base/text.h"
 #include "api/toolkit/base/wait.h"
 #include "api/toolkit/dev/dev_relay.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "api/tools/etcd/etcd_target.h"
 
 #include <inttypes.h>
@@ -178,32 +177,18 @@ static const char *state_name(const struct sight *sight) {
     return sight->show != NULL ? "running" : "not serving";
 }
 
-// ", cut off from 1 2", or nothing.
-static void add_blocked(struct buf *out, const struct sight *sight) {
-    bool first = true;
+// Returns the peers that the node is cut off from, and adds them to the state's cell.
+static json_t *describe_blocked(struct columns *out, const struct sight *sight) {
+    const char *text = sight->state == DEV_STOPPED ? "frozen" : state_name(sight);
+    json_t *blocked = sight->show != NULL ? json_array() : NULL;
     for (size_t i = 0; sight->show != NULL && i < sight->show->n_peers; i++) {
         const Lightcone__V1__PeerLink *link = sight->show->peers[i];
         if (link->blocked == 0) { continue; }
-        text_addf(out, "%s %" PRIu32, first ? ", partitioned from" : "", link->node);
-        first = false;
+        text = arena_format("%s%s %" PRIu32, text,
+                            json_array_size(blocked) == 0 ? ", partitioned from" : "", link->node);
+        (void)json_array_append_new(blocked, json_integer(link->node));
     }
-}
-
-static void add_state(struct table *table, const struct sight *sight) {
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    text_add_string(&text, sight->state == DEV_STOPPED ? "frozen" : state_name(sight));
-    add_blocked(&text, sight);
-    table_cell_bytes(table, buf_slice(&text));
-    buf_deinit(&text);
-}
-
-static json_t *blocked_json(const struct sight *sight) {
-    json_t *blocked = json_array();
-    for (size_t i = 0; i < sight->show->n_peers; i++) {
-        if (sight->show->peers[i]->blocked == 0) { continue; }
-        (void)json_array_append_new(blocked, json_integer(sight->show->peers[i]->node));
-    }
+    columns_text(out, "STATE", NULL, text);
     return blocked;
 }
 
@@ -214,43 +199,19 @@ static void look(void *sights, size_t index) {
     if (self->state == DEV_RUNNING) { self->show = dev_ask_show(self->cluster, node, DEV_ASK_MS); }
 }
 
-static void add_row(struct table *table, const struct dev_node *node, const struct sight *sight) {
-    char address[DEV_ADDRESS_SIZE];
-    char text[TEXT_SIZE];
-    dev_cluster_rpc_address(node, address);
-    table_cell(table, "%u", dev_cluster_name(node));
-    add_state(table, sight);
-    table_cell(table, "%s", node->region);
-    table_cell(table, "%s", address);
-    if (sight->state == DEV_DOWN) {
-        table_cell(table, "-");
-    } else {
-        table_cell(table, "%d", (int)sight->process.pid);
-    }
-    if (sight->show == NULL) {
-        table_cell(table, "-");
-        table_cell(table, "-");
-        table_cell(table, "-");
-        return;
-    }
-    table_cell(table, "%" PRIu64, sight->show->replica_count);
-    table_cell(table, "%" PRIu64, sight->show->leader_count);
-    table_cell(table, "%s", units_format_duration(sight->show->uptime_ms * 1000000, text));
-}
-
-static json_t *node_json(const struct dev_cluster *cluster, const struct dev_node *node,
-                         const struct sight *sight) {
+static void describe(struct columns *out, const struct dev_node *node, const struct sight *sight) {
+    const struct dev_cluster *cluster = sight->cluster;
     char address[DEV_ADDRESS_SIZE];
     char log[DEV_FILE_SIZE];
-    json_t *object = json_object();
+    json_t *object = out->json;
     dev_cluster_rpc_address(node, address);
     dev_cluster_path(cluster, node, "log", log);
-    cli_json_u64(object, "node", dev_cluster_name(node));
+    columns_number(out, "NODE", "node", dev_cluster_name(node));
     cli_json_string(object, "state",
                     sight->state == DEV_RUNNING && sight->show == NULL ? "not_serving"
                                                                        : state_name(sight));
-    cli_json_string(object, "region", node->region);
-    cli_json_string(object, "rpc_address", address);
+    columns_text(out, "REGION", "region", node->region);
+    columns_text(out, "CLIENTS", "rpc_address", address);
     (void)snprintf(address, sizeof(address), "127.0.0.1:%u", node->peer_port);
     cli_json_string(object, "peer_address", address);
     (void)snprintf(address, sizeof(address), "127.0.0.1:%u", node->http_port);
@@ -266,48 +227,18 @@ static json_t *node_json(const struct dev_cluster *cluster, const struct dev_nod
     if (sight->state == DEV_DOWN) {
         cli_json_string(object, "pid", NULL);
     } else {
-        cli_json_u64(object, "pid", (uint64_t)sight->process.pid);
+        columns_number(out, "PID", "pid", (uint64_t)sight->process.pid);
     }
     cli_json_string(object, "log", log);
+    json_t *blocked = describe_blocked(out, sight);
     if (sight->show != NULL) {
-        (void)json_fields(object, sight->show, "replica_count leader_count uptime_ms");
-        (void)json_object_set_new(object, "blocked", blocked_json(sight));
+        columns_fields(out, sight->show,
+                       "replica_count[REPLICAS] leader_count[LEADS] uptime_ms[UP:ms]");
+        cli_json_set(object, "blocked", blocked);
     }
-    return object;
 }
 
-static void print_json(struct cli *cli, const struct dev_cluster *cluster,
-                       const struct sight *sights, const struct dev_shows *shows) {
-    json_t *nodes = json_array();
-    for (uint32_t i = 0; i < cluster->node_count; i++) {
-        (void)json_array_append_new(nodes, node_json(cluster, &cluster->nodes[i], &sights[i]));
-    }
-    json_t *object = json_object();
-    cli_json_string(object, "dir", cluster->dir);
-    cli_json_bool(object, "initialized", cluster->initialized);
-    char certs[DEV_FILE_SIZE];
-    dev_cluster_certs(cluster, DEV_ROOT, certs);
-    cli_json_string(object, "certs", cluster->secure ? certs : NULL);
-    (void)json_object_set_new(object, "nodes", nodes);
-    dev_trips_json(object, cluster, shows);
-    cli_print_json(cli, object);
-}
-
-static void print_table(struct cli *cli, const struct dev_cluster *cluster,
-                        const struct sight *sights) {
-    static const struct table_column columns[] = {
-        {.title = "NODE", .right = true},     {.title = "STATE", .elastic = true},
-        {.title = "REGION", .elastic = true}, {.title = "CLIENTS"},
-        {.title = "PID", .right = true},      {.title = "REPLICAS", .right = true},
-        {.title = "LEADS", .right = true},    {.title = "UP", .right = true},
-    };
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    for (uint32_t i = 0; i < cluster->node_count; i++) {
-        add_row(&table, &cluster->nodes[i], &sights[i]);
-    }
-    cli_print_table(cli, &table);
-    if (!cluster->etcd) { return; }
+static void print_etcd(struct cli *cli, const struct dev_cluster *cluster) {
     (void)fputs("\netcd endpoints: ", cli->out);
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         (void)fprintf(cli->out, "%s://127.0.0.1:%u%c", cluster->secure ? "https" : "http",
@@ -322,13 +253,20 @@ void dev_ask_print(struct cli *cli, const struct dev_cluster *cluster) {
         sights[i] = (struct sight){.cluster = cluster};
     }
     parallel_for(cluster->node_count, look, sights);
+    struct columns *nodes = columns_create(cli);
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         shows.of[i] = sights[i].show;
+        describe(columns_row(nodes), &cluster->nodes[i], &sights[i]);
     }
-    if (cli->format == CLI_JSON) {
-        print_json(cli, cluster, sights, &shows);
-    } else {
-        print_table(cli, cluster, sights);
-        dev_trips_print(cli, cluster, &shows);
-    }
+    char certs[DEV_FILE_SIZE];
+    dev_cluster_certs(cluster, DEV_ROOT, certs);
+    json_t *object = json_object();
+    cli_json_string(object, "dir", cluster->dir);
+    cli_json_bool(object, "initialized", cluster->initialized);
+    cli_json_string(object, "certs", cluster->secure ? certs : NULL);
+    cli_json_set(object, "nodes", columns_json(nodes));
+    columns_print(nodes, ">NODE, ~STATE, ~REGION, CLIENTS, >PID, >REPLICAS, >LEADS, >UP");
+    if (cli->format == CLI_TABLE && cluster->etcd) { print_etcd(cli, cluster); }
+    dev_trips_show(cli, cluster, &shows, object);
+    columns_end(cli, object);
 }

@@ -3,6 +3,7 @@
 #include "api/cli/dev/dev_trips.h"
 
 #include "api/toolkit/dev/dev_relay.h"
+#include "api/toolkit/session/columns.h"
 
 enum { TRIPS_MAX = DEV_NODES_MAX * (DEV_NODES_MAX - 1) / 2 };
 
@@ -63,57 +64,35 @@ static json_t *relay_json(const struct dev_cluster *cluster) {
     return object;
 }
 
-static json_t *trip_json(const struct trip *trip) {
-    json_t *measured =
-        trip->measured_us == 0 ? json_null() : json_integer((json_int_t)trip->measured_us);
-    return json_pack("{s:[I,I],s:I,s:o}", "nodes", (json_int_t)dev_cluster_name(trip->a),
-                     (json_int_t)dev_cluster_name(trip->b), "added_us", (json_int_t)trip->added_us,
-                     "measured_us", measured);
+static void describe(struct columns *out, const struct trip *trip) {
+    const uint32_t a = dev_cluster_name(trip->a);
+    const uint32_t b = dev_cluster_name(trip->b);
+    cli_json_set(out->json, "nodes", json_pack("[I,I]", (json_int_t)a, (json_int_t)b));
+    columns_cell(out, "NODES", "%u-%u", a, b);
+    columns_cell(out, "BETWEEN", "%s", trip->a->region);
+    columns_cell(out, "AND", "%s", trip->b->region);
+    cli_json_u64(out->json, "added_us", trip->added_us);
+    columns_cell(out, "ROUND TRIP", "%.1f ms", (double)trip->added_us / 1e3);
+    if (trip->measured_us == 0) {
+        cli_json_string(out->json, "measured_us", NULL);
+    } else {
+        cli_json_u64(out->json, "measured_us", trip->measured_us);
+        columns_cell(out, "MEASURED", "%.1f ms", (double)trip->measured_us / 1e3);
+    }
 }
 
-void dev_trips_json(json_t *object, const struct dev_cluster *cluster,
-                    const struct dev_shows *shows) {
+void dev_trips_show(struct cli *cli, const struct dev_cluster *cluster,
+                    const struct dev_shows *shows, json_t *object) {
     struct trip trips[TRIPS_MAX];
     const uint32_t count = list_trips(cluster, shows, trips);
-    json_t *array = json_array();
+    struct columns *out = columns_create(cli);
     for (uint32_t i = 0; i < count; i++) {
-        (void)json_array_append_new(array, trip_json(&trips[i]));
+        describe(columns_row(out), &trips[i]);
     }
-    (void)json_object_set_new(object, "relay", relay_json(cluster));
-    (void)json_object_set_new(object, "round_trips", array);
-}
-
-static void print_trips(struct cli *cli, const struct trip *trips, uint32_t count) {
-    static const struct table_column columns[] = {
-        {.title = "NODES"},
-        {.title = "BETWEEN", .elastic = true},
-        {.title = "AND", .elastic = true},
-        {.title = "ROUND TRIP", .right = true},
-        {.title = "MEASURED", .right = true},
-    };
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    for (const struct trip *trip = trips; trip < trips + count; trip++) {
-        table_cell(&table, "%u-%u", dev_cluster_name(trip->a), dev_cluster_name(trip->b));
-        table_cell(&table, "%s", trip->a->region);
-        table_cell(&table, "%s", trip->b->region);
-        table_cell(&table, "%.1f ms", (double)trip->added_us / 1e3);
-        if (trip->measured_us == 0) {
-            table_cell(&table, "-");
-        } else {
-            table_cell(&table, "%.1f ms", (double)trip->measured_us / 1e3);
-        }
-    }
-    (void)fputc('\n', cli->out);
-    cli_print_table(cli, &table);
-}
-
-void dev_trips_print(struct cli *cli, const struct dev_cluster *cluster,
-                     const struct dev_shows *shows) {
-    struct trip trips[TRIPS_MAX];
-    const uint32_t count = list_trips(cluster, shows, trips);
-    if (count == 0) { return; }
-    print_trips(cli, trips, count);
+    cli_json_set(object, "relay", relay_json(cluster));
+    cli_json_set(object, "round_trips", columns_json(out));
+    if (count == 0 || cli->format == CLI_JSON) { return; }
+    columns_print_below(out, "NODES, ~BETWEEN, ~AND, >ROUND TRIP, >MEASURED");
     const enum dev_state state = dev_relay_state(cluster, NULL);
     if (state == DEV_RUNNING) { return; }
     cli_warn(cli, "the relay is %s, so the nodes cannot reach each other; %s", state_names[state],

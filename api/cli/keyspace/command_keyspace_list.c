@@ -2,13 +2,11 @@
 // Both forms are gathered in one pass over the answer.
 #include "api/cli/keyspace/keyspace_options.h"
 #include "api/toolkit/base/cli.h"
-#include "api/toolkit/base/text.h"
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/lifetime.h"
 #include "api/toolkit/session/shard_walk.h"
-
-#include <inttypes.h>
 
 static bool has_ttl(const Lightcone__V1__KeyspaceListResponse *list) {
     for (size_t i = 0; i < list->n_keyspaces; i++) {
@@ -33,91 +31,53 @@ static bool has_options(const Lightcone__V1__KeyspaceListResponse *list) {
 
 static enum cli_exit run_list(struct cli *cli) {
     Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    struct table_column columns[] = {{.title = "ID", .right = true},
-                                     {.title = "NAME", .elastic = true},
-                                     {.title = "REPLICAS", .right = true},
-                                     {.title = "DELETED"},
-                                     {.title = "BY"},
-                                     {.title = "ERASED IN", .right = true}};
     request.deleted = args_flag(&cli->args, "deleted");
     const Lightcone__V1__KeyspaceListResponse *list = ASK(cli, KeyspaceList, &request, NULL);
     if (list == NULL) { return cli->failure; }
-    json_t *keyspaces = json_array();
-    const bool ttls = !request.deleted && !cli->quiet && has_ttl(list);
-    const bool modes = !request.deleted && !cli->quiet && has_mode(list);
-    const bool options = !request.deleted && !cli->quiet && has_options(list);
-    uint32_t count = request.deleted ? 6 : 3;
-    if (ttls) { columns[count++] = (struct table_column){.title = "TTL", .right = true}; }
-    if (modes) { columns[count++] = (struct table_column){.title = "MODE"}; }
-    if (options) { columns[count++] = (struct table_column){.title = "OPTIONS"}; }
+    const bool ttls = !cli->quiet && has_ttl(list);
+    const bool modes = !cli->quiet && has_mode(list);
+    const bool options = !cli->quiet && has_options(list);
     char text[KEYSPACE_OPTIONS_TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, count);
+    struct columns *out = columns_create(cli);
     for (size_t i = 0; i < list->n_keyspaces; i++) {
-        const Lightcone__V1__Keyspace *keyspace = list->keyspaces[i];
-        // A node of a former release lists the others.
-        if (request.deleted && keyspace->deletion == NULL) { continue; }
-        (void)json_array_append_new(keyspaces, admin_json_keyspace(keyspace));
-        table_cell(&table, "%" PRIu32, keyspace->id);
-        table_cell(&table, "%s", keyspace->name);
-        table_cell(&table, "%" PRIu32,
-                   keyspace->policy != NULL ? keyspace->policy->voters : keyspace->replicas);
-        if (ttls) { table_cell(&table, "%s", lifetime_format_ttl(keyspace->ttl_ms, text)); }
-        if (modes) { table_cell(&table, "%s", policy_mode(keyspace)); }
-        if (options) { table_cell(&table, "%s", keyspace_options_format(keyspace->options, text)); }
-        if (!request.deleted) { continue; }
-        table_cell(&table, "%s", text_format_timestamp(keyspace->deletion->since, text));
-        table_cell(&table, "%s", keyspace->deletion->by);
-        table_cell(&table, "%s",
-                   units_format_duration(keyspace->deletion->left_ms * 1000000, text));
+        const Lightcone__V1__Keyspace *it = list->keyspaces[i];
+        admin_json_describe(columns_row(out), &it->base);
+        columns_number(out, "REPLICAS", NULL,
+                       it->policy != NULL ? it->policy->voters : it->replicas);
+        if (ttls) { columns_cell(out, "TTL", "%s", lifetime_format_ttl(it->ttl_ms, text)); }
+        if (modes) { columns_cell(out, "MODE", "%s", policy_mode(it)); }
+        if (options) {
+            columns_cell(out, "OPTIONS", "%s", keyspace_options_format(it->options, text));
+        }
+        if (it->deletion == NULL) { continue; }
+        columns_number(out, "DELETED:time", NULL, it->deletion->since);
+        columns_cell(out, "BY", "%s", it->deletion->by);
+        columns_number(out, "ERASED IN:ms", NULL, it->deletion->left_ms);
     }
-    if (cli->format == CLI_JSON) {
-        cli_print_json(cli, json_pack("{s:O}", "keyspaces", keyspaces));
-    } else {
-        table_print(&table, cli->out, cli_style(cli));
-    }
-    json_decref(keyspaces);
-    table_deinit(&table);
+    columns_show(out, "keyspaces", NULL,
+                 request.deleted ? ">ID, ~NAME, >REPLICAS, DELETED, BY, >ERASED IN"
+                                 : ">ID, ~NAME, >REPLICAS, ?>TTL, ?MODE, ?OPTIONS");
     return CLI_OK;
 }
 
 static enum cli_exit run_sizes(struct cli *cli) {
-    static const struct table_column columns[] = {{.title = "ID", .right = true},
-                                                  {.title = "NAME", .elastic = true},
-                                                  {.title = "SHARDS", .right = true},
-                                                  {.title = "SIZE", .right = true}};
     const Lightcone__V1__KeyspaceListResponse *list = ASK(cli, KeyspaceList, NULL, NULL);
     if (list == NULL) { return cli->failure; }
-    enum cli_exit exit = CLI_OK;
-    struct err err = {0};
-    json_t *keyspaces = json_array();
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    enum status st = STATUS_OK;
-    for (size_t i = 0; st == STATUS_OK && i < list->n_keyspaces; i++) {
+    struct columns *out = columns_create(cli);
+    for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *keyspace = list->keyspaces[i];
         struct shard_walk_totals totals;
-        st = shard_walk_sum(cli->session, keyspace->name, &totals, &err);
-        json_t *object = admin_json_keyspace(keyspace);
-        shard_walk_totals_json(object, &totals);
-        (void)json_array_append_new(keyspaces, object);
-        table_cell(&table, "%" PRIu32, keyspace->id);
-        table_cell(&table, "%s", keyspace->name);
-        table_cell(&table, "%" PRIu64, totals.shards);
-        char size[TEXT_SIZE];
-        (void)snprintf(size, sizeof(size), "%" PRIu64, totals.size_mib);
-        table_cell(&table, "%s", cli->quiet ? size : text_format_mib(totals.size_mib, size));
+        struct err err = {0};
+        if (shard_walk_sum(cli->session, keyspace->name, &totals, &err) != STATUS_OK) {
+            return cli_fail_err(cli, &err, NULL);
+        }
+        admin_json_describe(columns_row(out), &keyspace->base);
+        shard_walk_totals_json(out->json, &totals);
+        columns_number(out, "SHARDS", NULL, totals.shards);
+        columns_number(out, cli->quiet ? "SIZE" : "SIZE:mib", NULL, totals.size_mib);
     }
-    if (st != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, NULL);
-    } else if (cli->format == CLI_JSON) {
-        cli_print_json(cli, json_pack("{s:O}", "keyspaces", keyspaces));
-    } else {
-        table_print(&table, cli->out, cli_style(cli));
-    }
-    json_decref(keyspaces);
-    table_deinit(&table);
-    return exit;
+    columns_show(out, "keyspaces", NULL, ">ID, ~NAME, >SHARDS, >SIZE");
+    return CLI_OK;
 }
 
 static enum cli_exit run(struct cli *cli) {

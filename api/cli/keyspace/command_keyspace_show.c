@@ -5,6 +5,7 @@
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/lifetime.h"
 #include "api/toolkit/session/shard_walk.h"
 #include "dataplane/base/plural.h"
@@ -147,13 +148,14 @@ static enum status show_homes(struct cli *cli, const char *name, struct err *err
     const Lightcone__V1__KeyspaceHomesResponse *list =
         CALL(cli->session, KeyspaceHomes, &request, err);
     json_t *homes = json_array();
+    struct columns *lag = columns_create(cli);
     enum status st = err->status;
     for (size_t i = 0; st == STATUS_OK && i < list->n_homes; i++) {
         struct overview self;
         st = overview_init(&self, cli->session, list->homes[i]->keyspace, err);
         if (st == STATUS_OK && cli->format != CLI_JSON) { print_home(cli, &self, i == 0); }
         json_t *object = overview_json(&self);
-        homes_add_json(object, list->homes[i]);
+        homes_describe_lag(lag, object, list->homes[i]);
         (void)json_array_append_new(homes, object);
     }
     if (st == STATUS_OK && cli->format == CLI_JSON) {
@@ -161,8 +163,7 @@ static enum status show_homes(struct cli *cli, const char *name, struct err *err
         cli_print_json(cli, one ? json_incref(json_array_get(homes, 0))
                                 : json_pack("{s:s,s:O}", "name", name, "homes", homes));
     } else if (st == STATUS_OK) {
-        (void)fputc('\n', cli->out);
-        homes_print_lag(cli, list);
+        columns_print_below(lag, HOMES_LAG_LAYOUT);
     }
     json_decref(homes);
     return st;

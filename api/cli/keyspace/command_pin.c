@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Pins are stored in the shards. The list joins those of one id.
 #include "api/toolkit/base/cli.h"
-#include "api/toolkit/base/text.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/retain.h"
 #include "api/tools/job/job.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_pin.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -41,34 +40,13 @@ static void gather(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
     }
 }
 
-static void print_json(struct cli *cli, const struct pins *pins) {
-    json_t *list = json_array();
+static void show(struct cli *cli, const struct pins *pins) {
+    struct columns *out = columns_create(cli);
     for (size_t i = 0; i < pins->count; i++) {
-        json_t *object = retain_pin_json(&pins->items[i].pin);
-        cli_json_u64(object, "shards", pins->items[i].shards);
-        (void)json_array_append_new(list, object);
+        columns_fields(columns_row(out), &pins->items[i].pin, RETAIN_PIN_FIELDS);
+        columns_number(out, "SHARDS", "shards", pins->items[i].shards);
     }
-    cli_print_json(cli, json_pack("{s:o}", "pins", list));
-}
-
-static void print_table(struct cli *cli, const struct pins *pins) {
-    static const struct table_column columns[] = {{.title = "ID"},
-                                                  {.title = "RETAINS FROM"},
-                                                  {.title = "EXPIRES"},
-                                                  {.title = "SHARDS", .right = true},
-                                                  {.title = "OWNER", .elastic = true}};
-    char text[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    for (size_t n = 0; n < pins->count; n++) {
-        const struct found *it = &pins->items[n];
-        table_cell(&table, "%016" PRIx64, it->pin.id);
-        table_cell(&table, "%s", text_format_timestamp(it->pin.at, text));
-        table_cell(&table, "%s", text_format_timestamp(it->pin.until, text));
-        table_cell(&table, "%" PRIu32, it->shards);
-        table_cell(&table, "%s", it->pin.owner);
-    }
-    cli_print_table(cli, &table);
+    columns_show(out, "pins", NULL, "ID, RETAINS FROM, EXPIRES, >SHARDS, ~OWNER");
 }
 
 static enum cli_exit release(struct cli *cli, const struct session *session,
@@ -86,7 +64,7 @@ static enum cli_exit release(struct cli *cli, const struct session *session,
             return cli_fail_err(cli, &err, NULL);
         }
         const struct pins one = {&pins->items[i], 1};
-        (cli->format == CLI_JSON ? print_json : print_table)(cli, &one);
+        show(cli, &one);
         return CLI_OK;
     }
     return cli_fail_text(cli, STATUS_NOT_FOUND, "no shard has this pin",
@@ -108,7 +86,7 @@ static enum cli_exit run_with(struct cli *cli, uint64_t id) {
     } else if (id != 0) {
         exit = release(cli, cli->session, &pins, id);
     } else {
-        (cli->format == CLI_JSON ? print_json : print_table)(cli, &pins);
+        show(cli, &pins);
     }
     for (size_t i = 0; i < pins.count; i++) {
         mem_free(pins.items[i].pin.owner);

@@ -3,7 +3,7 @@
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "dataplane/base/plural.h"
 
 #include <inttypes.h>
@@ -53,60 +53,32 @@ static const char *link_state(const Lightcone__V1__HomeSource *source) {
     return source->scanning ? "copying" : "streaming";
 }
 
-void homes_add_json(json_t *object, const Lightcone__V1__HomeStatus *home) {
-    json_t *sources = json_array();
-    for (size_t i = 0; i < home->n_sources; i++) {
-        const Lightcone__V1__HomeSource *source = home->sources[i];
-        json_t *item = json_pack("{s:s,s:s}", "region", source->region, "link", link_state(source));
-        (void)json_array_append_new(sources,
-                                    json_fields(item, source, "position(position:time lag_ms)"));
-    }
+void homes_describe_lag(struct columns *out, json_t *object,
+                        const Lightcone__V1__HomeStatus *home) {
     cli_json_string(object, "state", home_state(home));
-    (void)json_object_set_new(object, "sources", sources);
-}
-
-static void add_row(struct table *table, const Lightcone__V1__HomeStatus *home,
-                    const Lightcone__V1__HomeSource *source) {
-    char lag[TEXT_SIZE] = "-";
-    if (source != NULL && source->position != 0) {
-        (void)text_format_duration(source->lag_ms * 1000000, lag);
+    json_t *sources = cli_json_array(object, "sources");
+    for (size_t i = 0; i == 0 || i < home->n_sources; i++) {
+        columns_cell(columns_row(out), "HOME", "%s", home->keyspace->name);
+        columns_cell(out, "STATE", "%s", home_state(home));
+        if (home->n_sources == 0) { return; }
+        columns_fields(out, home->sources[i], "region[SOURCE]");
+        columns_text(out, "LINK", "link", link_state(home->sources[i]));
+        columns_fields(out, home->sources[i], "position(position:time lag_ms[LAG:ms])");
+        (void)json_array_append(sources, out->json);
     }
-    table_cell(table, "%s", home->keyspace->name);
-    table_cell(table, "%s", home_state(home));
-    table_cell(table, "%s", source != NULL ? source->region : "-");
-    table_cell(table, "%s", source != NULL ? link_state(source) : "-");
-    table_cell(table, "%s", lag);
-}
-
-void homes_print_lag(struct cli *cli, const Lightcone__V1__KeyspaceHomesResponse *list) {
-    static const struct table_column columns[] = {{.title = "HOME", .elastic = true},
-                                                  {.title = "STATE"},
-                                                  {.title = "SOURCE"},
-                                                  {.title = "LINK"},
-                                                  {.title = "LAG", .right = true}};
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    for (size_t i = 0; i < list->n_homes; i++) {
-        const Lightcone__V1__HomeStatus *home = list->homes[i];
-        if (home->n_sources == 0) { add_row(&table, home, NULL); }
-        for (size_t k = 0; k < home->n_sources; k++) {
-            add_row(&table, home, home->sources[k]);
-        }
-    }
-    cli_print_table(cli, &table);
-}
-
-static json_t *lag_json(const Lightcone__V1__KeyspaceHomesResponse *list) {
-    json_t *homes = json_array();
-    for (size_t i = 0; i < list->n_homes; i++) {
-        json_t *object = admin_json_keyspace(list->homes[i]->keyspace);
-        homes_add_json(object, list->homes[i]);
-        (void)json_array_append_new(homes, object);
-    }
-    return json_pack("{s:o}", "homes", homes);
 }
 
 enum cli_exit homes_list_lag(struct cli *cli) {
     const Lightcone__V1__KeyspaceHomesResponse *list = ASK(cli, KeyspaceHomes, NULL, NULL);
-    return SHOW(cli, list, homes_print_lag, lag_json);
+    if (list == NULL) { return cli->failure; }
+    struct columns *out = columns_create(cli);
+    json_t *homes = json_array();
+    for (size_t i = 0; i < list->n_homes; i++) {
+        json_t *object = admin_json_keyspace(list->homes[i]->keyspace);
+        homes_describe_lag(out, object, list->homes[i]);
+        (void)json_array_append_new(homes, object);
+    }
+    columns_print(out, HOMES_LAG_LAYOUT);
+    columns_end(cli, json_pack("{s:o}", "homes", homes));
+    return CLI_OK;
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "api/toolkit/base/wait.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/operation.h"
 #include "api/toolkit/session/session.h"
 #include "dataplane/shard/shard_keyspace.h"
@@ -109,9 +110,8 @@ const char *policy_mode(const Lightcone__V1__Keyspace *keyspace);
 enum cli_exit homes_report(struct cli *cli, Lightcone__V1__Keyspace *const *homes, size_t count,
                            char *const *warnings, size_t warning_count);
 
-// Adds `state` and `sources` to a home's JSON object.
-void homes_add_json(json_t *object, const Lightcone__V1__HomeStatus *home);
-// Prints one row for each home and source.
-void homes_print_lag(struct cli *cli, const Lightcone__V1__KeyspaceHomesResponse *list);
+// Adds "state" and "sources" to the home's object, and a row for each source to `out`.
+void homes_describe_lag(struct columns *out, json_t *object, const Lightcone__V1__HomeStatus *home);
+#define HOMES_LAG_LAYOUT "~HOME, STATE, SOURCE, LINK, >LAG"
 // Runs `keyspace list --lag`.
 enum cli_exit homes_list_lag(struct cli *cli);

@@ -5,15 +5,14 @@
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/call.h"
 #include "api/toolkit/session/change_json.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/home.h"
-#include "api/toolkit/session/json_fields.h"
 #include "api/toolkit/session/read_options.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
 #include "txn/command/command_versions.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 static const char *kind_name(Lightcone__V1__VersionKind kind) {
@@ -58,87 +57,58 @@ static struct lc_writers writers_of(const Lightcone__V1__KeyVersion *version) {
                               arena_alloc(version->n_writers + 1, sizeof(struct lc_writer)));
 }
 
-// --- Text
+// --- Text and JSON
 
-struct layout {
-    bool ends;
-    bool is_home;
-    bool has_writers;
-    bool is_full;  // values come last, so that no row is padded to the longest
-};
-
-static void print_row(struct table *table, const Lightcone__V1__KeyVersion *version,
-                      struct layout layout) {
+static void describe(const struct cli *cli, struct columns *out,
+                     const Lightcone__V1__KeyVersion *version) {
+    columns_text(out, "KIND", "kind", kind_name(version->kind));
+    columns_fields(out, version,
+                   "timestamp:time[COMMITTED] prepared:time expires_at?:time[EXPIRES] size[SIZE]");
+    columns_number(out, "HLC", NULL, version->timestamp);
     char text[TEXT_SIZE];
-    struct buf value;
-    buf_init(&value, TEXT_BUF_MAX);
-    add_value(version, &value);
     const uint64_t after_us = hlc_wall_us((struct hlc_ts){version->timestamp}) -
                               hlc_wall_us((struct hlc_ts){version->prepared});
-    table_cell(table, "%s", text_format_timestamp(version->timestamp, text));
-    table_cell(table, "%" PRIu64, version->timestamp);
     if (version->timestamp == version->prepared) {
-        table_cell(table, "same");
+        columns_cell(out, "PREPARED", "same");
     } else {
-        table_cell(table, "%s before", units_format_duration(after_us * 1000, text));
+        columns_cell(out, "PREPARED", "%s before", units_format_duration(after_us * 1000, text));
     }
-    table_cell(table, "%s", kind_name(version->kind));
-    table_cell(table, "%" PRIu64, version->size);
-    if (!layout.is_full) { table_cell_bytes(table, buf_slice(&value)); }
-    if (layout.ends) { table_cell(table, "%s", text_format_timestamp(version->expires_at, text)); }
     struct buf cell;
     buf_init(&cell, TEXT_BUF_MAX);
-    for (size_t i = 0; i < version->n_homes; i++) {
-        text_addf(&cell, "%s%s", i > 0 ? "," : "", version->homes[i]);
-    }
-    if (layout.is_home) {
-        table_cell(table, "%s", cell.size > 0 ? text_string(&cell) : "(catch-up)");
+    add_value(version, &cell);
+    columns_bytes(out, "VALUE", NULL, buf_slice(&cell));
+    if (version->kind != LIGHTCONE__V1__VERSION_KIND__VERSION_KIND_DELETE) {
+        cli_json_bytes(out->json, "value", slice_make(version->value.data, version->value.len));
     }
     buf_reset(&cell);
     change_text_writers(&cell, writers_of(version));
-    if (layout.has_writers) { table_cell_escaped(table, buf_slice(&cell)); }
-    if (layout.is_full) { table_cell_bytes(table, buf_slice(&value)); }
+    if (version->n_writers > 0) { columns_cell_escaped(out, "WRITERS", buf_slice(&cell)); }
+    change_json_writers(out->json, writers_of(version));
+    buf_reset(&cell);
+    for (size_t i = 0; i < version->n_homes; i++) {
+        text_addf(&cell, "%s%s", i > 0 ? "," : "", version->homes[i]);
+    }
+    if (cli->session->home != NULL) {
+        columns_bytes(out, "HOME|(catch-up)", NULL, buf_slice(&cell));
+    }
+    columns_fields(out, version, "homes?");
     buf_deinit(&cell);
-    buf_deinit(&value);
 }
 
 static void print_table(struct cli *cli, const Lightcone__V1__KeyHistoryResponse *history) {
-    struct layout layout = {.is_home = cli->session->home != NULL,
-                            .is_full = args_flag(&cli->args, "full")};
+    struct columns *out = columns_create(cli);
+    const char *elastic = "~";
     for (size_t i = 0; i < history->n_versions; i++) {
-        layout.ends |= !cli->quiet && history->versions[i]->expires_at != 0;
-        layout.has_writers |= history->versions[i]->n_writers > 0;
+        describe(cli, columns_row(out), history->versions[i]);
+        if (history->versions[i]->n_writers > 0) { elastic = ""; }
     }
-    const bool elastic = !layout.is_full && !layout.has_writers;
-    struct table_column columns[9] = {
-        {.title = "COMMITTED"}, {.title = "HLC", .elastic = elastic}, {.title = "PREPARED"},
-        {.title = "KIND"},      {.title = "SIZE", .right = true},
-    };
-    uint32_t count = 5;
-    if (!layout.is_full) { columns[count++] = (struct table_column){"VALUE", .elastic = elastic}; }
-    if (layout.ends) { columns[count++].title = "EXPIRES"; }
-    if (layout.is_home) { columns[count++].title = "HOME"; }
-    if (layout.has_writers) { columns[count++].title = "WRITERS"; }
-    if (layout.is_full) { columns[count++].title = "VALUE"; }
-    struct table table;
-    table_init(&table, columns, count);
-    for (size_t i = 0; i < history->n_versions; i++) {
-        print_row(&table, history->versions[i], layout);
-    }
-    cli_print_table(cli, &table);
-}
-
-// --- JSON
-
-static json_t *version_json(const Lightcone__V1__KeyVersion *version) {
-    json_t *object = json_object();
-    cli_json_string(object, "kind", kind_name(version->kind));
-    (void)json_fields(object, version, "timestamp:time prepared:time expires_at?:time size");
-    if (version->kind != LIGHTCONE__V1__VERSION_KIND__VERSION_KIND_DELETE) {
-        cli_json_bytes(object, "value", slice_make(version->value.data, version->value.len));
-    }
-    change_json_writers(object, writers_of(version));
-    return json_fields(object, version, "homes?");
+    const char *optional = cli->quiet ? "?HOME, ?WRITERS" : "?EXPIRES, ?HOME, ?WRITERS";
+    // Full values come last, so that no row is padded to the longest.
+    columns_print(out,
+                  args_flag(&cli->args, "full")
+                      ? arena_format("COMMITTED, HLC, PREPARED, KIND, >SIZE, %s, VALUE", optional)
+                      : arena_format("COMMITTED, %sHLC, PREPARED, KIND, >SIZE, %sVALUE, %s",
+                                     elastic, elastic, optional));
 }
 
 static json_t *header_json(const Lightcone__V1__ResponseHeader *header) {
@@ -175,7 +145,9 @@ static void print_json(struct cli *cli, const Lightcone__V1__KeyHistoryResponse 
     if (shown == 0) { (void)fputs("{\n  \"versions\": [", cli->out); }
     for (size_t i = 0; i < page->n_versions; i++) {
         (void)fputs(shown++ > 0 ? ",\n    " : "\n    ", cli->out);
-        print_indented(cli, version_json(page->versions[i]), "    ");
+        json_t *object = json_object();
+        describe(cli, COLUMNS_MEMBERS_OF(object), page->versions[i]);
+        print_indented(cli, object, "    ");
     }
 }
 

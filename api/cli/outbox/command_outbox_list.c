@@ -5,34 +5,10 @@
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 
 #include <inttypes.h>
 #include <string.h>
-
-static const struct table_column columns[] = {
-    {.title = "KEYSPACE"},
-    {.title = "TOPIC"},
-    {.title = "WAITING", .right = true},
-    {.title = "SIZE", .right = true},
-    {.title = "OLDEST", .right = true},
-    {.title = "DEAD", .right = true},
-    {.title = "CONSUMERS", .right = true},
-    {.title = "KEYS", .elastic = true},
-};
-enum { COLUMN_COUNT = sizeof(columns) / sizeof(columns[0]) };
-
-static json_t *topic_json(const Lightcone__V1__Topic *topic, const Lightcone__V1__TopicTally *tally,
-                          const struct err *err) {
-    json_t *object = admin_json_topic(topic);
-    if (tally == NULL) {
-        cli_json_string(object, "not_counted", err->message);
-        return object;
-    }
-    return json_fields(object, tally,
-                       "effects bytes oldest_age_us dead consumers keys_ready keys_sent "
-                       "keys_not_due keys_parked reason");
-}
 
 static void add_keys(struct buf *text, uint64_t count, const char *state) {
     if (count > 0) {
@@ -40,22 +16,20 @@ static void add_keys(struct buf *text, uint64_t count, const char *state) {
     }
 }
 
-static void add_row(struct table *table, const Lightcone__V1__Topic *topic,
-                    const Lightcone__V1__TopicTally *tally) {
-    table_cell(table, "%s", topic->keyspace);
-    table_cell(table, "%s", topic->name);
-    for (uint32_t i = 2; tally == NULL && i < COLUMN_COUNT; i++) {
-        table_cell(table, "?");
+static void describe(struct columns *out, const Lightcone__V1__Topic *topic,
+                     const Lightcone__V1__TopicTally *tally, const struct err *err) {
+    admin_json_describe(out, &topic->base);
+    if (tally == NULL) {
+        cli_json_string(out->json, "not_counted", err->message);
+        return;
     }
-    if (tally == NULL) { return; }
-    char text[TEXT_SIZE];
-    table_cell(table, "%s", text_format_count(tally->effects, text));
-    table_cell(table, "%s", units_format_size(tally->bytes, text));
-    table_cell(table, "%s",
-               tally->effects == 0 ? "-"
-                                   : units_format_duration(tally->oldest_age_us * 1000, text));
-    table_cell(table, "%s", text_format_count(tally->dead, text));
-    table_cell(table, "%u", tally->consumers);
+    columns_fields(out, tally,
+                   "effects[WAITING:count] bytes[SIZE:size] oldest_age_us dead[DEAD:count] "
+                   "consumers[CONSUMERS] keys_ready keys_sent keys_not_due keys_parked reason");
+    columns_cell(out, "OLDEST", "%s",
+                 tally->effects == 0
+                     ? "-"
+                     : units_format_duration(tally->oldest_age_us * 1000, (char[TEXT_SIZE]){0}));
     struct buf keys;
     buf_init(&keys, TEXT_BUF_MAX);
     if (topic->paused) { text_add_string(&keys, "paused"); }
@@ -64,7 +38,7 @@ static void add_row(struct table *table, const Lightcone__V1__Topic *topic,
     add_keys(&keys, tally->keys_not_due, "not due");
     add_keys(&keys, tally->keys_parked, "parked");
     if (tally->reason[0] != '\0') { text_addf(&keys, ": %s", tally->reason); }
-    table_cell_bytes(table, keys.size > 0 ? buf_slice(&keys) : SLICE_LITERAL("-"));
+    columns_bytes(out, "KEYS|-", NULL, buf_slice(&keys));
     buf_deinit(&keys);
 }
 
@@ -78,10 +52,9 @@ static const Lightcone__V1__TopicTally *find_tally(
 
 static void print(struct cli *cli, const Lightcone__V1__TopicListResponse *list) {
     const Lightcone__V1__OutboxTallyResponse *tallies = NULL;
-    json_t *topics = json_array();
     struct err err = {0};
-    struct table table;
-    table_init(&table, columns, COLUMN_COUNT);
+    struct columns *out = columns_create(cli);
+    out->missing = "?";
     for (size_t i = 0; i < list->n_topics; i++) {
         const Lightcone__V1__Topic *topic = list->topics[i];
         if (i == 0 || strcmp(topic->keyspace, list->topics[i - 1]->keyspace) != 0) {
@@ -93,17 +66,10 @@ static void print(struct cli *cli, const Lightcone__V1__TopicListResponse *list)
                          err.message);
             }
         }
-        const Lightcone__V1__TopicTally *tally = find_tally(tallies, topic->name);
-        (void)json_array_append_new(topics, topic_json(topic, tally, &err));
-        add_row(&table, topic, tally);
+        describe(columns_row(out), topic, find_tally(tallies, topic->name), &err);
     }
-    if (cli->format == CLI_JSON) {
-        cli_print_json(cli, json_pack("{s:O}", "topics", topics));
-    } else {
-        table_print(&table, cli->out, cli_style(cli));
-    }
-    json_decref(topics);
-    table_deinit(&table);
+    columns_show(out, "topics", NULL,
+                 "KEYSPACE, TOPIC, >WAITING, >SIZE, >OLDEST, >DEAD, >CONSUMERS, ~KEYS");
 }
 
 static enum cli_exit run(struct cli *cli) {

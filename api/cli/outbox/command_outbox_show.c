@@ -1,20 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // Asks for one effect more than it shows, to tell whether the list is cut short.
 #include "api/toolkit/base/cli.h"
-#include "api/toolkit/base/key.h"
-#include "api/toolkit/base/text.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/range.h"
+#include "dataplane/base/minmax.h"
 
 extern const struct cli_command commands_outbox_dead_list;
 
 enum { PAGE_EFFECTS = 1000 };
 
 struct shown {
-    const struct cli *cli;
-    struct table table;
-    json_t *effects;  // NULL = a table is wanted
+    struct columns *out;
     uint64_t left;
     bool more;
     bool dead;
@@ -24,38 +21,26 @@ static struct slice slice_of(ProtobufCBinaryData bytes) {
     return slice_make(bytes.data, bytes.len);
 }
 
-static json_t *effect_json(const struct cli *cli, const Lightcone__V1__WaitingEffect *waiting) {
+static void describe(struct columns *out, const Lightcone__V1__WaitingEffect *waiting) {
     const Lightcone__V1__Effect *effect = waiting->effect;
-    json_t *object = json_object();
     json_t *headers = json_object();
     for (size_t i = 0; i < effect->n_headers; i++) {
         cli_json_string(headers, effect->headers[i]->key, effect->headers[i]->value);
     }
-    key_add_json(cli, object, "key", slice_of(effect->key));
-    (void)json_fields(object, waiting, "position id timestamp:time");
-    (void)json_fields(object, effect, "not_before?:time");
-    (void)json_fields(object, waiting, "buried(buried:time reason)");
-    (void)json_object_set_new(object, "headers", headers);
-    return json_fields(object, effect, "payload");
+    columns_bytes(out, "KEY:key", "key", slice_of(effect->key));
+    columns_fields(out, waiting, "position[POSITION] id timestamp:time");
+    columns_fields(out, effect, "not_before?:time");
+    columns_number(out, "DUE:time", NULL, max_u64(effect->not_before, waiting->timestamp));
+    columns_fields(out, waiting, "buried(buried:time[DEAD SINCE] reason[REASON])");
+    cli_json_set(out->json, "headers", headers);
+    columns_fields(out, effect, "payload[PAYLOAD]");
 }
 
 static void add(struct shown *self, const Lightcone__V1__WaitingEffect *waiting) {
-    if (self->dead && waiting->buried == 0) { return; }  // an older node has ignored the wish
     self->more = self->left == 0;
     if (self->more) { return; }
     self->left--;
-    if (self->effects != NULL) {
-        (void)json_array_append_new(self->effects, effect_json(self->cli, waiting));
-        return;
-    }
-    const uint64_t not_before = waiting->effect->not_before;
-    const uint64_t due = not_before > waiting->timestamp ? not_before : waiting->timestamp;
-    char text[TEXT_SIZE];
-    key_add_cell(self->cli, &self->table, slice_of(waiting->effect->key));
-    table_cell(&self->table, "%s", waiting->position);
-    table_cell(&self->table, "%s", text_format_timestamp(self->dead ? waiting->buried : due, text));
-    table_cell_bytes(&self->table, slice_of(waiting->effect->payload));
-    if (self->dead) { table_cell(&self->table, "%s", waiting->reason); }
+    describe(columns_row(self->out), waiting);
 }
 
 static enum cli_exit gather(struct cli *cli, const struct range *range, struct shown *shown) {
@@ -89,30 +74,20 @@ static enum cli_exit gather(struct cli *cli, const struct range *range, struct s
 
 static enum cli_exit run(struct cli *cli) {
     const bool dead = cli->command == &commands_outbox_dead_list;
-    const struct table_column columns[] = {{.title = "KEY", .elastic = true},
-                                           {.title = "POSITION"},
-                                           {.title = dead ? "DEAD SINCE" : "DUE"},
-                                           {.title = "PAYLOAD", .elastic = true},
-                                           {.title = "REASON", .elastic = true}};
     struct range range;
     enum cli_exit exit = range_init_for_key(cli, args_operand(&cli->args, 2), &range);
     if (exit != CLI_OK) { return exit; }
-    struct shown shown = {.cli = cli,
-                          .effects = cli->format == CLI_JSON ? json_array() : NULL,
-                          .left = args_number(&cli->args, "limit"),
-                          .dead = dead};
-    table_init(&shown.table, columns, dead ? 5 : 4);
+    struct shown shown = {
+        .out = columns_create(cli), .left = args_number(&cli->args, "limit"), .dead = dead};
     exit = gather(cli, &range, &shown);
-    if (exit == CLI_OK && shown.effects != NULL) {
-        cli_print_json(cli, json_pack("{s:O,s:b}", "effects", shown.effects, "more", shown.more));
-    } else if (exit == CLI_OK) {
-        table_print(&shown.table, cli->out, cli_style(cli));
-        if (shown.more) {
+    if (exit == CLI_OK) {
+        columns_show(shown.out, "effects", json_pack("{s:b}", "more", shown.more),
+                     dead ? "~KEY, POSITION, DEAD SINCE, ~PAYLOAD, ~REASON"
+                          : "~KEY, POSITION, DUE, ~PAYLOAD");
+        if (shown.more && cli->format == CLI_TABLE) {
             cli_warn(cli, "more messages exist; use --limit or --start to see them");
         }
     }
-    json_decref(shown.effects);
-    table_deinit(&shown.table);
     range_deinit(&range);
     return exit;
 }

@@ -6,7 +6,7 @@
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/base/wait.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/operation.h"
 
 #include <inttypes.h>
@@ -23,7 +23,7 @@ static struct remains remains_of(const Lightcone__V1__ClusterUnsafeRecoverRespon
 
 static void print_json(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecoverResponse *answer) {
     json_t *object = json_of(answer, "finished token:hex");
-    cli_json_set(object, "keyspaces", remains_json(remains_of(answer)));
+    cli_json_set(object, "keyspaces", columns_json(remains_describe(cli, remains_of(answer))));
     cli_print_json(
         cli, json_fields(
                  object, answer,
@@ -47,7 +47,7 @@ static void print_plan(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecove
     (void)fputs("Node", cli->out);
     print_survivors(cli->out, plan);
     (void)fputs(" would become the whole cluster.\n\n", cli->out);
-    remains_print_table(cli, remains_of(plan));
+    columns_print(remains_describe(cli, remains_of(plan)), REMAINS_LAYOUT);
     remains_print_advice(cli->out, remains_of(plan));
     (void)fprintf(
         cli->out,

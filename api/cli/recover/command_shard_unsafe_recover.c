@@ -7,7 +7,7 @@
 #include "api/toolkit/base/wait.h"
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/operation.h"
 #include "dataplane/base/checksum.h"
 
@@ -323,14 +323,14 @@ static void print(const struct recovering *self, bool ordered) {
         (void)json_array_append_new(shards, item_json(item));
         if (cli->format != CLI_JSON) { print_item(cli, item, ordered); }
     }
-    const struct remains remains = {sum.keyspaces, sum.count};
+    struct columns *remains = remains_describe(cli, (struct remains){sum.keyspaces, sum.count});
     if (cli->format != CLI_JSON && sum.count > 0) {
-        remains_print_table(cli, remains);
+        columns_print(remains, REMAINS_LAYOUT);
         print_advice(self);
     }
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:b,s:s,s:O,s:o}", "ordered", ordered, "token", self->token,
-                                      "shards", shards, "keyspaces", remains_json(remains)));
+                                      "shards", shards, "keyspaces", columns_json(remains)));
     } else if (self->count == 0) {
         (void)fprintf(cli->out, "every %sshard has a quorum without these nodes\n",
                       self->skipped ? "other " : "");

@@ -5,6 +5,7 @@
 #include "api/proto/lightcone.pb-c.h"
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/formats/rows.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/range.h"
 
 // --- Prints what an unsafe recovery keeps and loses, and what to do about it.
@@ -17,9 +18,8 @@ struct remains {
     size_t count;
 };
 
-// Returns a new array.
-json_t *remains_json(struct remains remains);
-void remains_print_table(struct cli *cli, struct remains remains);
+struct columns *remains_describe(struct cli *cli, struct remains remains);
+#define REMAINS_LAYOUT "KEYSPACE, >SHARDS, >RECOVERED, >LOST, COMPLETE UNTIL"
 // Names the lost shards, the detached homes and the interrupted restores, each with its remedy.
 void remains_print_advice(FILE *out, struct remains remains);
 

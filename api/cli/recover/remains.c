@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A node of release 0.3 sends no ranges, and neither does any node once a recovery has finished.
 #include "api/cli/recover/recover.h"
-#include "api/toolkit/base/text.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_keyspace.h"
 
@@ -36,56 +35,28 @@ static json_t *range_json(const Lightcone__V1__RangeRemains *range) {
     return object;
 }
 
-static json_t *keyspace_json(const Lightcone__V1__KeyspaceRemains *keyspace) {
-    json_t *lost = json_array();
-    json_t *ranges = json_array();
-    for (size_t i = 0; i < keyspace->n_lost_shards; i++) {
-        (void)json_array_append_new(lost, json_integer((json_int_t)keyspace->lost_shards[i]));
-    }
-    for (size_t i = 0; i < keyspace->n_ranges; i++) {
-        (void)json_array_append_new(ranges, range_json(keyspace->ranges[i]));
-    }
-    json_t *object =
-        json_pack("{s:s,s:i,s:o,s:o,s:b,s:b}", "name", keyspace->name, "shards",
-                  (int)keyspace->shard_count, "lost_shards", lost, "ranges", ranges, "detached",
-                  keyspace->detached, "restore_cut", keyspace->restore_cut);
-    cli_json_timestamp(object, "complete_until", keyspace->complete_until);
-    cli_json_string(object, "other_homes",
-                    keyspace->other_homes[0] != '\0' ? keyspace->other_homes : NULL);
-    return object;
-}
-
-json_t *remains_json(struct remains remains) {
-    json_t *list = json_array();
-    for (size_t i = 0; i < remains.count; i++) {
-        (void)json_array_append_new(list, keyspace_json(remains.keyspaces[i]));
-    }
-    return list;
-}
-
-void remains_print_table(struct cli *cli, struct remains remains) {
-    static const struct table_column columns[] = {{.title = "KEYSPACE"},
-                                                  {.title = "SHARDS", .right = true},
-                                                  {.title = "RECOVERED", .right = true},
-                                                  {.title = "LOST", .right = true},
-                                                  {.title = "COMPLETE UNTIL"}};
-    char text[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+struct columns *remains_describe(struct cli *cli, struct remains remains) {
+    struct columns *out = columns_create(cli);
     for (size_t i = 0; i < remains.count; i++) {
         const Lightcone__V1__KeyspaceRemains *it = remains.keyspaces[i];
         const size_t recovered = count_of(it, RECOVERED);
-        table_cell(&table, "%s", it->name);
-        table_cell(&table, "%" PRIu32, it->shard_count);
-        table_cell(&table, "%zu", recovered);
-        table_cell(&table, "%zu", it->n_lost_shards);
-        table_cell(&table, "%s",
-                   it->n_lost_shards == it->shard_count ? "-"
-                   : it->n_ranges > 0 && recovered == 0 ? "now"
-                   : it->complete_until == 0            ? "unknown"
-                                             : text_format_timestamp(it->complete_until, text));
+        columns_fields(columns_row(out), it,
+                       "name[KEYSPACE] shards=shard_count[SHARDS] lost_shards");
+        json_t *ranges = cli_json_array(out->json, "ranges");
+        for (size_t k = 0; k < it->n_ranges; k++) {
+            (void)json_array_append_new(ranges, range_json(it->ranges[k]));
+        }
+        columns_fields(out, it, "detached restore_cut complete_until:time other_homes:null");
+        columns_number(out, "RECOVERED", NULL, recovered);
+        columns_number(out, "LOST", NULL, it->n_lost_shards);
+        if (it->n_lost_shards == it->shard_count) { continue; }
+        if (it->n_ranges > 0 && recovered == 0) {
+            columns_cell(out, "COMPLETE UNTIL", "now");
+        } else {
+            columns_number(out, "COMPLETE UNTIL:time|unknown", NULL, it->complete_until);
+        }
     }
-    cli_print_table(cli, &table);
+    return out;
 }
 
 static void print_rescues(FILE *out, const Lightcone__V1__KeyspaceRemains *keyspace) {

@@ -5,8 +5,8 @@
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/call.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/gather.h"
-#include "api/toolkit/session/json_fields.h"
 #include "api/toolkit/session/session.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -20,17 +20,6 @@
 // Invariants: one node answers for the whole cluster.
 
 enum { STEPS_MAX = 45, LEVELS = 9 };
-
-static json_t *history_json(const struct cli *cli, const Lightcone__V1__HeatHistory *history) {
-    json_t *object =
-        json_of(history, "interval_ms intervals ranges{keyspace start rates shards splits merges}");
-    for (size_t i = 0; i < history->n_ranges; i++) {
-        const ProtobufCBinaryData start = history->ranges[i]->start;
-        key_add_json(cli, json_array_get(json_object_get(object, "ranges"), i), "start",
-                     slice_make(start.data, start.len));
-    }
-    return object;
-}
 
 static uint64_t peak_of(const Lightcone__V1__HeatRange *range) {
     uint64_t peak = 0;
@@ -61,33 +50,29 @@ static char symbol_of(const Lightcone__V1__HeatRange *range, size_t from, size_t
     return ".123456789"[(rate * LEVELS + peak - 1) / peak];
 }
 
-static void print_history(struct cli *cli, const Lightcone__V1__HeatHistory *history) {
-    static const struct table_column columns[] = {{.title = "KEYSPACE", .elastic = true},
-                                                  {.title = "START", .elastic = true},
-                                                  {.title = "PEAK/S", .right = true},
-                                                  {.title = "HISTORY"}};
+static void show_history(struct cli *cli, const Lightcone__V1__HeatHistory *history) {
     const size_t step = ((size_t)history->intervals + STEPS_MAX - 1) / STEPS_MAX;
     uint64_t peak = 1;
     for (size_t i = 0; i < history->n_ranges; i++) {
         peak = max_u64(peak, peak_of(history->ranges[i]));
     }
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+    struct columns *out = columns_create(cli);
     for (size_t i = 0; i < history->n_ranges; i++) {
         const Lightcone__V1__HeatRange *range = history->ranges[i];
         char line[STEPS_MAX + 1] = {0};
-        char count[TEXT_SIZE];
         for (size_t k = 0; k * step < history->intervals; k++) {
             line[k] = symbol_of(range, k * step, (k + 1) * step, peak);
         }
-        table_cell(&table, "%s", range->keyspace);
-        key_add_cell(cli, &table,
-                     range->start.len > 0 ? slice_make(range->start.data, range->start.len)
-                                          : SLICE_LITERAL("-"));
-        table_cell(&table, "%s", text_format_count(peak_of(range), count));
-        table_cell(&table, "%s", line);
+        columns_fields(columns_row(out), range,
+                       "keyspace[KEYSPACE] start rates shards splits merges");
+        columns_bytes(out, "START:key|-", "start", slice_make(range->start.data, range->start.len));
+        columns_number(out, "PEAK/S:count", NULL, peak_of(range));
+        columns_cell(out, "HISTORY", "%s", line);
     }
-    cli_print_table(cli, &table);
+    json_t *object = json_of(history, "interval_ms intervals");
+    cli_json_set(object, "ranges", columns_json(out));
+    columns_print(out, "~KEYSPACE, ~START, >PEAK/S, HISTORY");
+    columns_end(cli, object);
     if (history->n_ranges == 0) {
         cli_note(cli, "no recent requests, splits or merges");
     } else {
@@ -111,11 +96,7 @@ static enum cli_exit shard_history_run(struct cli *cli,
                              "this node's release keeps no load history: upgrade the cluster",
                              NULL);
     }
-    if (cli->format == CLI_JSON) {
-        cli_print_json(cli, history_json(cli, response->history));
-    } else {
-        print_history(cli, response->history);
-    }
+    show_history(cli, response->history);
     return CLI_OK;
 }
 
@@ -193,50 +174,31 @@ static struct sums hottest(const struct gather *gather, bool of_keys, size_t lim
     return sums;
 }
 
-static json_t *sums_json(const struct cli *cli, struct sums sums, bool of_keys,
-                         const struct txn_show_names *names) {
-    json_t *array = json_array();
-    for (size_t n = 0; n < sums.count; n++) {
-        const struct sum *sum = &sums.items[n];
-        json_t *object = json_object();
-        cli_json_u64(object, "shard", sum->first->shard);
-        cli_json_string(object, "keyspace", txn_show_keyspace(names, sum->first->keyspace_id));
-        if (of_keys) {
-            key_add_json(cli, object, "key", txn_show_user_key(sum->first->key));
-            cli_json_bool(object, "key_is_cut", sum->first->key_is_cut);
-        }
-        (void)json_object_set_new(object, "reads_per_second", json_real(sum->reads));
-        (void)json_object_set_new(object, "writes_per_second", json_real(sum->writes));
-        (void)json_array_append_new(array, object);
-    }
-    return array;
-}
-
-static void print_sums(struct cli *cli, struct sums sums, bool of_keys,
-                       const struct txn_show_names *names) {
-    static const struct table_column columns[] = {
-        {.title = "SHARD", .right = true},   {.title = "KEYSPACE", .elastic = true},
-        {.title = "READS/S", .right = true}, {.title = "WRITES/S", .right = true},
-        {.title = "KEY", .elastic = true},
-    };
-    struct table table;
+static struct columns *describe_sums(struct cli *cli, struct sums sums, bool of_keys,
+                                     const struct txn_show_names *names) {
+    struct columns *out = columns_create(cli);
     struct buf key;
-    table_init(&table, columns, of_keys ? 5 : 4);
     buf_init(&key, TEXT_BUF_MAX);
     for (size_t n = 0; n < sums.count; n++) {
         const struct sum *sum = &sums.items[n];
-        table_cell(&table, "%" PRIu64, sum->first->shard);
-        table_cell(&table, "%s", txn_show_keyspace(names, sum->first->keyspace_id));
-        table_cell(&table, "%.*f", sum->reads > 0 && sum->reads < 10, sum->reads);
-        table_cell(&table, "%.*f", sum->writes > 0 && sum->writes < 10, sum->writes);
-        if (!of_keys) { continue; }
-        buf_reset(&key);
-        key_describe(&key, txn_show_user_key(sum->first->key));
-        text_addf(&key, "%s", sum->first->key_is_cut ? "..." : "");
-        table_cell_bytes(&table, buf_slice(&key));
+        columns_fields(columns_row(out), sum->first, "shard[SHARD]");
+        columns_text(out, "KEYSPACE", "keyspace",
+                     txn_show_keyspace(names, sum->first->keyspace_id));
+        if (of_keys) {
+            key_add_json(cli, out->json, "key", txn_show_user_key(sum->first->key));
+            columns_fields(out, sum->first, "key_is_cut");
+            buf_reset(&key);
+            key_describe(&key, txn_show_user_key(sum->first->key));
+            text_add_string(&key, sum->first->key_is_cut ? "..." : "");
+            columns_bytes(out, "KEY", NULL, buf_slice(&key));
+        }
+        cli_json_set(out->json, "reads_per_second", json_real(sum->reads));
+        cli_json_set(out->json, "writes_per_second", json_real(sum->writes));
+        columns_cell(out, "READS/S", "%.*f", sum->reads > 0 && sum->reads < 10, sum->reads);
+        columns_cell(out, "WRITES/S", "%.*f", sum->writes > 0 && sum->writes < 10, sum->writes);
     }
-    cli_print_table(cli, &table);
     buf_deinit(&key);
+    return out;
 }
 
 static const char *advice_for(const char *reason) {
@@ -306,17 +268,18 @@ static void show(struct cli *cli, const struct gather *gather, const struct txn_
     const size_t limit = args_number(&cli->args, "limit");
     const struct sums shards = hottest(gather, false, limit);
     const struct sums keys = hottest(gather, true, limit);
+    static const char layout[] = ">SHARD, ~KEYSPACE, >READS/S, >WRITES/S, ?~KEY";
+    struct columns *shard_rows = describe_sums(cli, shards, false, names);
+    struct columns *key_rows = describe_sums(cli, keys, true, names);
     if (cli->format == CLI_JSON) {
-        cli_print_json(cli, json_pack("{s:o,s:o,s:o,s:o}", "shards",
-                                      sums_json(cli, shards, false, names), "keys",
-                                      sums_json(cli, keys, true, names), "hot_shards",
+        cli_print_json(cli, json_pack("{s:o,s:o,s:o,s:o}", "shards", columns_json(shard_rows),
+                                      "keys", columns_json(key_rows), "hot_shards",
                                       show_hot_shards(cli, gather, names, json_array()), "nodes",
                                       gather_nodes_json(gather)));
     } else {
-        print_sums(cli, shards, false, names);
+        columns_print(shard_rows, layout);
         if (keys.count > 0) {
-            (void)fputc('\n', cli->out);
-            print_sums(cli, keys, true, names);
+            columns_print_below(key_rows, layout);
         } else {
             cli_note(cli, shards.count > 0 ? "no hot keys" : "no requests in the last ten seconds");
         }

@@ -3,33 +3,31 @@
 #include "api/cli/shard/shard_worst.h"
 #include "api/cli/txn/txn_show.h"
 #include "api/toolkit/base/cli.h"
-#include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/shard_walk.h"
 
 #include <inttypes.h>
 
 struct listing {
-    struct cli *cli;
     struct txn_show_names names;
-    struct table table;
-    json_t *shards;
+    struct columns *out;
 };
 
-static void add_replicas(struct table *table, const Lightcone__V1__Shard *shard) {
+static void add_replicas(struct columns *out, const Lightcone__V1__Shard *shard) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     for (size_t i = 0; i < shard->n_replicas; i++) {
         text_addf(&text, "%s%" PRIu32, i == 0 ? "" : " ", shard->replicas[i]->node);
     }
-    table_cell_bytes(table, buf_slice(&text));
+    columns_bytes(out, "REPLICAS", NULL, buf_slice(&text));
     buf_deinit(&text);
 }
 
 // Who comes (+4) and who goes (-3) by the order that is under way.
-static void add_change(struct table *table, const Lightcone__V1__Shard *shard) {
+static void add_change(struct columns *out, const Lightcone__V1__Shard *shard) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     for (size_t i = 0; i < shard->n_targets; i++) {
@@ -49,88 +47,42 @@ static void add_change(struct table *table, const Lightcone__V1__Shard *shard) {
     }
     if (admin_json_merge_state(shard) != NULL) { text_addf(&text, "merging"); }
     if (text.size == 0) { text_addf(&text, shard->n_targets == 0 ? "-" : "finishing"); }
-    table_cell_bytes(table, buf_slice(&text));
+    columns_bytes(out, "CHANGE", NULL, buf_slice(&text));
     buf_deinit(&text);
-}
-
-static void add_row(struct listing *self, const Lightcone__V1__Shard *shard) {
-    struct admin_json_range range = admin_json_range_of(shard);
-    struct table *table = &self->table;
-    table_cell(table, "%" PRIu64, shard->id);
-    table_cell(table, "%s", txn_show_keyspace(&self->names, range.keyspace));
-    if (range.start.size == 0) {
-        table_cell(table, "-");
-    } else {
-        key_add_cell(self->cli, table, range.start);
-    }
-    if (range.unbounded) {
-        table_cell(table, "-");
-    } else {
-        key_add_cell(self->cli, table, range.end);
-    }
-    if (shard->leader != 0) {
-        table_cell(table, "%" PRIu32, shard->leader);
-    } else {
-        table_cell(table, "?");
-    }
-    table_cell(table, "%" PRIu64, shard->term);
-    table_cell(table, "%" PRIu64, shard->epoch);
-    add_replicas(table, shard);
-    add_change(table, shard);
-    char size[TEXT_SIZE];
-    if (!self->cli->quiet) { table_cell(table, "%s", text_format_mib(shard->size_mib, size)); }
 }
 
 static void add_shard(void *ctx, const Lightcone__V1__Shard *shard) {
     struct listing *self = ctx;
-    if (self->cli->format != CLI_JSON) {
-        add_row(self, shard);
-        return;
-    }
+    struct columns *out = columns_row(self->out);
     const struct admin_json_range range = admin_json_range_of(shard);
-    json_t *object = admin_json_shard(shard, txn_show_keyspace(&self->names, range.keyspace));
-    key_add_json(self->cli, object, "start", range.start);
-    if (!range.unbounded) { key_add_json(self->cli, object, "end", range.end); }
-    cli_json_u64(object, "size_mib", shard->size_mib);
-    (void)json_array_append_new(self->shards, object);
+    admin_json_describe_shard(out, shard, txn_show_keyspace(&self->names, range.keyspace));
+    columns_bytes(out, "START:key|-", "start", range.start);
+    if (!range.unbounded) { columns_bytes(out, "END:key", "end", range.end); }
+    add_replicas(out, shard);
+    add_change(out, shard);
+    columns_fields(out, shard, "size_mib[SIZE:mib]");
 }
 
+// With --quiet, whose columns scripts rely on.
+#define LAYOUT ">SHARD, ~KEYSPACE, ~START, ~END, >LEADER, >TERM, >EPOCH, REPLICAS, CHANGE"
+
 static enum cli_exit run(struct cli *cli) {
-    static const struct table_column columns[] = {
-        {.title = "SHARD", .right = true},
-        {.title = "KEYSPACE", .elastic = true},
-        {.title = "START", .elastic = true},
-        {.title = "END", .elastic = true},
-        {.title = "LEADER", .right = true},
-        {.title = "TERM", .right = true},
-        {.title = "EPOCH", .right = true},
-        {.title = "REPLICAS"},
-        {.title = "CHANGE"},
-        {.title = "SIZE", .right = true},  // not with --quiet, whose columns scripts rely on
-    };
     if (args_flag(&cli->args, "worst")) { return shard_worst_run(cli); }
     if (args_has(&cli->args, "limit")) { return cli_usage(cli, "--limit requires --worst"); }
     enum cli_exit exit = session_connect(cli, NULL);
     if (exit != CLI_OK) { return exit; }
-    struct listing listing = {.cli = cli, .shards = json_array()};
+    struct listing listing = {.out = columns_create(cli)};
     struct err err = {0};
-    table_init(&listing.table, columns,
-               sizeof(columns) / sizeof(columns[0]) - (cli->quiet ? 1 : 0));
     listing.names.list = CALL(cli->session, KeyspaceList, NULL, &err);
     enum status st = err.status;
     if (st == STATUS_OK) {
         st = shard_walk(cli->session, args_operand(&cli->args, 0), add_shard, &listing, &err);
     }
     if (st != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, st == STATUS_NOT_FOUND ? "lightcone keyspace list" : NULL);
-    } else if (cli->format == CLI_JSON) {
-        cli_print_json(cli, json_pack("{s:O}", "shards", listing.shards));
-    } else {
-        table_print(&listing.table, cli->out, cli_style(cli));
+        return cli_fail_err(cli, &err, st == STATUS_NOT_FOUND ? "lightcone keyspace list" : NULL);
     }
-    json_decref(listing.shards);
-    table_deinit(&listing.table);
-    return exit;
+    columns_show(listing.out, "shards", NULL, cli->quiet ? LAYOUT : LAYOUT ", >SIZE");
+    return CLI_OK;
 }
 
 static const struct args_option options[] = {

@@ -2,11 +2,10 @@
 // Frontiers side by side. The ages of closed timestamps are taken against the cluster's clock, as
 // the node that answers sees it, not against this machine's.
 #include "api/toolkit/base/cli.h"
-#include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/retain.h"
 #include "api/toolkit/session/shard_order.h"
 #include "dataplane/hlc/hlc.h"
@@ -32,62 +31,7 @@ static const char *hold_text(Lightcone__V1__ClosedHold hold) {
     return (size_t)hold < sizeof(texts) / sizeof(texts[0]) ? texts[hold] : "?";
 }
 
-// --- JSON
-
-static json_t *replica_json(const Lightcone__V1__ReplicaStatus *replica, uint64_t hlc) {
-    json_t *object = json_of(replica, "node reachable");
-    if (replica->reachable == 0) { return object; }
-    (void)json_fields(object, replica,
-                      "role term leader last durable commit applied trim closed:time");
-    cli_json_u64(object, "closed_age_us", replica->closed == 0 ? 0 : age_us(hlc, replica->closed));
-    cli_json_string(object, "closed_held_by", hold_text(replica->closed_hold));
-    (void)json_fields(object, replica,
-                      "ceiling:time lease_remaining_us pending incarnation config_epoch");
-    cli_json_string(object, "health", admin_json_health(replica->health));
-    return json_fields(
-        object, replica,
-        "snapshot_in snapshot_in_bytes snapshot_in_total snapshots_out digest_index digest");
-}
-
-// null when no leader answered.
-static json_t *members_json(const Lightcone__V1__ShardMembers *members) {
-    if (members == NULL) { return json_null(); }
-    json_t *object = json_of(members, "leader config_epoch committed_epoch");
-    json_t *list = cli_json_array(object, "members");
-    for (size_t i = 0; i < members->n_members; i++) {
-        json_t *member = admin_json_replica(members->members[i]->replica);
-        (void)json_array_append_new(list, json_fields(member, members->members[i], "match lag"));
-    }
-    return json_fields(object, members, "step text waited_ms");
-}
-
-static void print_json(struct cli *cli, const struct showing *self) {
-    json_t *replicas = json_array();
-    for (size_t i = 0; i < self->show->n_replicas; i++) {
-        (void)json_array_append_new(replicas, replica_json(self->show->replicas[i], self->hlc));
-    }
-    json_t *object = shard_order_json(self->show->shard);
-    (void)json_object_set_new(object, "replicas", replicas);
-    (void)json_object_set_new(object, "members", members_json(self->show->members));
-    (void)json_fields(object, self->show, "recovery?");
-    if (self->space != NULL) {
-        (void)json_object_set_new(object, "space", retain_json(self->space));
-    }
-    cli_json_timestamp(object, "hlc", self->hlc);
-    cli_print_json(cli, object);
-}
-
-// --- Tables
-
-static void add_key(const struct cli *cli, struct table *table, const char *name, struct slice key,
-                    bool edge) {
-    table_cell(table, "%s", name);
-    if (edge) {
-        table_cell(table, "-");
-    } else {
-        key_add_cell(cli, table, key);
-    }
-}
+// --- Tables and JSON
 
 // Returns how long the lease still lasts; 0 = no replica holds one.
 static uint64_t lease_us(const struct showing *self) {
@@ -99,39 +43,35 @@ static uint64_t lease_us(const struct showing *self) {
     return longest;
 }
 
-static void add_leader(struct table *table, const struct showing *self) {
+static void describe_leader(struct columns *out, const struct showing *self) {
     const Lightcone__V1__Shard *shard = self->show->shard;
     char text[TEXT_SIZE];
-    table_cell(table, "leader");
     if (shard->leader == 0) {
-        table_cell(table, "unknown");
+        columns_cell(out, "leader", "unknown");
     } else if (lease_us(self) > UINT32_MAX) {  // a group of one needs no renewal
-        table_cell(table, "node %" PRIu32 ", term %" PRIu64 ", lease does not expire",
-                   shard->leader, shard->term);
+        columns_cell(out, "leader", "node %" PRIu32 ", term %" PRIu64 ", lease does not expire",
+                     shard->leader, shard->term);
     } else {
         uint64_t lease = lease_us(self);
-        table_cell(table, "node %" PRIu32 ", term %" PRIu64 ", %s%s", shard->leader, shard->term,
-                   lease == 0 ? "no lease" : "lease for ",
-                   lease == 0 ? "" : units_format_duration(lease * 1000, text));
+        columns_cell(out, "leader", "node %" PRIu32 ", term %" PRIu64 ", %s%s", shard->leader,
+                     shard->term, lease == 0 ? "no lease" : "lease for ",
+                     lease == 0 ? "" : units_format_duration(lease * 1000, text));
     }
 }
 
-static void print_shard(struct cli *cli, const struct showing *self) {
+static void describe_shard(struct columns *out, const struct showing *self) {
     const Lightcone__V1__Shard *shard = self->show->shard;
-    static const struct table_column columns[] = {{.title = "FIELD"},
-                                                  {.title = "VALUE", .elastic = true}};
     struct admin_json_range range = admin_json_range_of(shard);
-    struct table table;
-    table_init(&table, columns, 2);
-    TABLE_FIELD(&table, "shard", "%" PRIu64 " of keyspace %" PRIu32, shard->id, range.keyspace);
-    add_key(cli, &table, "start", range.start, range.start.size == 0);
-    add_key(cli, &table, "end", range.end, range.unbounded);
-    TABLE_FIELD(&table, "epochs", "range %" PRIu64 ", members %" PRIu64, shard->epoch,
-                shard->config_epoch);
-    add_leader(&table, self);
-    table_print_fields(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
-    const Lightcone__V1__ShardRecovery *recovery = self->show->recovery;
+    (void)json_object_update_new(out->json, shard_order_json(shard));
+    columns_cell(out, "shard", "%" PRIu64 " of keyspace %" PRIu32, shard->id, range.keyspace);
+    columns_bytes(out, "start:key|-", NULL, range.start);
+    columns_bytes(out, "end:key|-", NULL, range.unbounded ? SLICE_EMPTY : range.end);
+    columns_cell(out, "epochs", "range %" PRIu64 ", members %" PRIu64, shard->epoch,
+                 shard->config_epoch);
+    describe_leader(out, self);
+}
+
+static void print_recovery(struct cli *cli, const Lightcone__V1__ShardRecovery *recovery) {
     char text[TEXT_SIZE];
     if (recovery == NULL) { return; }
     (void)fprintf(cli->out,
@@ -163,115 +103,85 @@ static void print_operation(struct cli *cli, const struct showing *self) {
     }
 }
 
-// The members as the leader has them; as the catalogue knows them when no leader answered.
-static void print_members(struct cli *cli, const struct showing *self) {
-    static const struct table_column columns[] = {
-        {.title = "MEMBER", .right = true},      {.title = "ROLE"},
-        {.title = "INCARNATION", .right = true}, {.title = "MATCH", .right = true},
-        {.title = "LAG", .right = true},
-    };
+// The members as the leader has them; as the catalogue knows them when no leader answered, and then
+// their JSON is null.
+static json_t *describe_members(struct columns *out, const struct showing *self) {
     const Lightcone__V1__ShardMembers *members = self->show->members;
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    size_t count = members != NULL ? members->n_members : self->show->shard->n_replicas;
-    for (size_t i = 0; i < count; i++) {
-        const Lightcone__V1__ShardReplica *replica =
-            members != NULL ? members->members[i]->replica : self->show->shard->replicas[i];
-        table_cell(&table, "%" PRIu32, replica->node);
-        table_cell(&table, "%s%s", admin_json_replica_role(replica->role),
-                   replica->outgoing != 0 ? ", was voter" : "");
-        table_cell(&table, "%" PRIu64, replica->incarnation);
-        if (members != NULL) {
-            table_cell(&table, "%" PRIu64, members->members[i]->match);
-            table_cell(&table, "%" PRIu64, members->members[i]->lag);
-        } else {
-            table_cell(&table, "-");
-            table_cell(&table, "-");
+    if (members == NULL) {
+        for (size_t i = 0; i < self->show->shard->n_replicas; i++) {
+            admin_json_describe(columns_row(out), &self->show->shard->replicas[i]->base);
         }
+        return json_null();
     }
-    cli_print_table(cli, &table);
-    print_operation(cli, self);
+    for (size_t i = 0; i < members->n_members; i++) {
+        admin_json_describe(columns_row(out), &members->members[i]->replica->base);
+        columns_fields(out, members->members[i], "match[MATCH] lag[LAG]");
+    }
+    json_t *object = json_of(members, "leader config_epoch committed_epoch");
+    cli_json_set(object, "members", columns_json(out));
+    return json_fields(object, members, "step text waited_ms");
 }
 
-static void add_health(struct table *table, const Lightcone__V1__ReplicaStatus *replica) {
+static void describe_health(struct columns *out, const Lightcone__V1__ReplicaStatus *replica) {
     const char *health = admin_json_health(replica->health);
+    cli_json_string(out->json, "health", health);
     if (replica->health == LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_WHOLE) { health = "ok"; }
     if (replica->snapshot_in != 0 && replica->snapshot_in_total > 0) {
-        table_cell(table, "%s, snapshot %" PRIu64 " %%", health,
-                   100 * replica->snapshot_in_bytes / replica->snapshot_in_total);
+        columns_cell(out, "HEALTH", "%s, snapshot %" PRIu64 " %%", health,
+                     100 * replica->snapshot_in_bytes / replica->snapshot_in_total);
     } else {
-        table_cell(table, "%s%s", health, replica->snapshot_in != 0 ? ", snapshot" : "");
+        columns_cell(out, "HEALTH", "%s%s", health, replica->snapshot_in != 0 ? ", snapshot" : "");
     }
 }
 
-static void add_replica(struct table *table, const Lightcone__V1__ReplicaStatus *replica) {
-    table_cell(table, "%" PRIu32, replica->node);
+static void describe_replica(struct columns *out, const Lightcone__V1__ReplicaStatus *replica,
+                             uint64_t hlc) {
+    columns_fields(out, replica, "node[NODE] reachable");
     if (replica->reachable == 0) {
-        table_cell(table, "unreachable");
-        for (int i = 0; i < 8; i++) {
-            table_cell(table, "-");
-        }
+        columns_cell(out, "ROLE", "unreachable");
         return;
     }
-    table_cell(table, "%s", admin_json_raft_role(replica->role));
-    table_cell(table, "%" PRIu64, replica->term);
-    table_cell(table, "%" PRIu64, replica->last);
-    table_cell(table, "%" PRIu64, replica->durable);
-    table_cell(table, "%" PRIu64, replica->commit);
-    table_cell(table, "%" PRIu64, replica->applied);
-    table_cell(table, "%" PRIu64, replica->trim);
-    table_cell(table, "%" PRIu64, replica->pending);
-    add_health(table, replica);
-}
-
-static void print_replicas(struct cli *cli, const struct showing *self) {
-    static const struct table_column columns[] = {
-        {.title = "NODE", .right = true},    {.title = "ROLE"},
-        {.title = "TERM", .right = true},    {.title = "LAST", .right = true},
-        {.title = "DURABLE", .right = true}, {.title = "COMMIT", .right = true},
-        {.title = "APPLIED", .right = true}, {.title = "TRUNCATED", .right = true},
-        {.title = "PENDING", .right = true}, {.title = "HEALTH"},
-    };
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    for (size_t i = 0; i < self->show->n_replicas; i++) {
-        add_replica(&table, self->show->replicas[i]);
+    columns_fields(out, replica,
+                   "role[ROLE] term[TERM] leader last[LAST] durable[DURABLE] commit[COMMIT] "
+                   "applied[APPLIED] trim[TRUNCATED] closed:time[CLOSED]");
+    if (replica->closed == 0) {
+        cli_json_u64(out->json, "closed_age_us", 0);
+    } else {
+        columns_number(out, "AGE:us", "closed_age_us", age_us(hlc, replica->closed));
     }
-    cli_print_table(cli, &table);
+    columns_text(out, "REASON", "closed_held_by", hold_text(replica->closed_hold));
+    columns_fields(
+        out, replica,
+        "ceiling:time[CEILING] lease_remaining_us pending[PENDING] incarnation config_epoch");
+    describe_health(out, replica);
+    columns_fields(
+        out, replica,
+        "snapshot_in snapshot_in_bytes snapshot_in_total snapshots_out digest_index digest");
 }
 
-static void print_times(struct cli *cli, const struct showing *self) {
-    static const struct table_column columns[] = {
-        {.title = "NODE", .right = true},
-        {.title = "CLOSED"},
-        {.title = "AGE", .right = true},
-        {.title = "REASON"},
-        {.title = "CEILING"},
-    };
-    char text[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+static void show(struct cli *cli, const struct showing *self) {
+    struct columns *out = columns_row(columns_create(cli));
+    struct columns *members = columns_create(cli);
+    struct columns *replicas = columns_create(cli);
     for (size_t i = 0; i < self->show->n_replicas; i++) {
-        const Lightcone__V1__ReplicaStatus *replica = self->show->replicas[i];
-        table_cell(&table, "%" PRIu32, replica->node);
-        table_cell(&table, "%s", text_format_timestamp(replica->closed, text));
-        uint64_t age = age_us(self->hlc, replica->closed);
-        table_cell(&table, "%s",
-                   replica->closed == 0 ? "-" : units_format_duration(age * 1000, text));
-        table_cell(&table, "%s", hold_text(replica->closed_hold));
-        table_cell(&table, "%s", text_format_timestamp(replica->ceiling, text));
+        describe_replica(columns_row(replicas), self->show->replicas[i], self->hlc);
     }
-    cli_print_table(cli, &table);
-}
-
-static void print_tables(struct cli *cli, const struct showing *self) {
-    print_shard(cli, self);
-    (void)fputc('\n', cli->out);
-    print_members(cli, self);
-    (void)fputc('\n', cli->out);
-    print_replicas(cli, self);
-    (void)fputc('\n', cli->out);
-    print_times(cli, self);
+    describe_shard(out, self);
+    cli_json_set(out->json, "replicas", columns_json(replicas));
+    cli_json_set(out->json, "members", describe_members(members, self));
+    columns_fields(out, self->show, "recovery?");
+    if (self->space != NULL) { cli_json_set(out->json, "space", retain_json(self->space)); }
+    cli_json_timestamp(out->json, "hlc", self->hlc);
+    out->elastic = true;
+    columns_show_record(out);
+    if (cli->format == CLI_JSON) { return; }
+    print_recovery(cli, self->show->recovery);
+    columns_print_below(members, ">MEMBER, ROLE, >INCARNATION, >MATCH, >LAG");
+    print_operation(cli, self);
+    columns_print_below(
+        replicas,
+        ">NODE, ROLE, >TERM, >LAST, >DURABLE, >COMMIT, >APPLIED, >TRUNCATED, >PENDING, HEALTH");
+    columns_print_below(replicas, ">NODE, CLOSED, >AGE, REASON, CEILING");
     if (self->space != NULL) {
         (void)fputc('\n', cli->out);
         retain_print(cli, self->space);
@@ -306,7 +216,7 @@ static enum cli_exit run(struct cli *cli) {
     const Lightcone__V1__ClusterStatusResponse *status = ASK(cli, ClusterStatus, NULL, hint);
     if (status == NULL) { return cli->failure; }
     showing.hlc = status->hlc;
-    (cli->format == CLI_JSON ? print_json : print_tables)(cli, &showing);
+    show(cli, &showing);
     return CLI_OK;
 }
 

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keys are cut from the right, so that the shard that was named holds all that are still to come.
 #include "api/toolkit/base/cli.h"
-#include "api/toolkit/base/key.h"
 #include "api/toolkit/base/table.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/base/wait.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 enum { KEYS_MAX = 64, TRIES_MAX = 5, PAUSE_MS = 300 };
@@ -53,33 +51,19 @@ static enum status split(const struct session *session, struct splits *self, siz
     return st;
 }
 
-static void print_table(struct cli *cli, const struct splits *self) {
-    static const struct table_column columns[] = {
-        {.title = "SHARD"}, {.title = "START"}, {.title = "PAUSE"}};
-    struct table table;
-    char text[TEXT_SIZE];
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+static void show(struct cli *cli, const struct splits *self) {
+    struct columns *out = columns_create(cli);
     for (size_t i = 0; i < self->count; i++) {
         const Lightcone__V1__ShardSplitResponse *it = self->answers[i];
         if (it == NULL) { continue; }
-        table_cell(&table, "%" PRIu64, it->right);
-        key_add_cell(cli, &table, slice_make(it->key.data, it->key.len));
-        table_cell(&table, "%s",
-                   it->was_border ? "already split"
-                                  : units_format_duration(it->paused_us * 1000, text));
+        columns_fields(columns_row(out), it,
+                       "shard=right[SHARD] start=key[START:key] was_border paused_us");
+        columns_cell(out, "PAUSE", "%s",
+                     it->was_border
+                         ? "already split"
+                         : units_format_duration(it->paused_us * 1000, (char[TEXT_SIZE]){0}));
     }
-    cli_print_table(cli, &table);
-}
-
-static void print_json(struct cli *cli, const struct splits *self) {
-    json_t *list = json_array();
-    for (size_t i = 0; i < self->count; i++) {
-        const Lightcone__V1__ShardSplitResponse *it = self->answers[i];
-        if (it == NULL) { continue; }
-        (void)json_array_append_new(list,
-                                    json_of(it, "shard=right start=key was_border paused_us"));
-    }
-    cli_print_json(cli, json_pack("{s:o}", "splits", list));
+    columns_show(out, "splits", NULL, "SHARD, START, PAUSE");
 }
 
 static enum cli_exit split_all(struct cli *cli, struct splits *self) {
@@ -91,7 +75,7 @@ static enum cli_exit split_all(struct cli *cli, struct splits *self) {
         st = split(cli->session, self, i, &err);
     }
     if (self->answers[self->count - 1] != NULL && (st == STATUS_OK || cli->format != CLI_JSON)) {
-        (cli->format == CLI_JSON ? print_json : print_table)(cli, self);
+        show(cli, self);
     }
     return st == STATUS_OK ? CLI_OK
                            : cli_fail_err(cli, &err, "lightcone shard list shows the ranges");

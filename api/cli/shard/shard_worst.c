@@ -6,8 +6,8 @@
 #include "api/cli/txn/txn_show.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/call.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/gather.h"
-#include "api/toolkit/session/json_fields.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 
@@ -99,7 +99,6 @@ static void add_entries(struct buf *text, const char *what, uint64_t count) {
 
 static struct slice trouble_text(const struct row *row, struct buf *text) {
     const Lightcone__V1__ShardTrouble *is = &row->is;
-    buf_reset(text);
     if (row->leader == 0) { text_addf(text, "no leader responds; "); }
     if (is->voters_short > 0) {
         text_addf(text, "%" PRIu32 " voter%s missing; ", is->voters_short,
@@ -115,39 +114,16 @@ static struct slice trouble_text(const struct row *row, struct buf *text) {
     return slice_make(text->data, text->size - 2);
 }
 
-static json_t *row_json(const struct row *row, const struct txn_show_names *names) {
-    json_t *object = json_object();
-    cli_json_u64(object, "id", row->is.shard);
-    cli_json_string(object, "keyspace", txn_show_keyspace(names, row->is.keyspace_id));
-    cli_json_u64(object, "leader", row->leader);
-    return json_fields(
-        object, &row->is,
-        "voters_short lock_age_us slowest_us replication_lag apply_lag closed_age_us");
-}
-
-static void print_rows(struct cli *cli, const struct row *rows, size_t count,
-                       const struct txn_show_names *names) {
-    static const struct table_column columns[] = {
-        {.title = "SHARD", .right = true},
-        {.title = "KEYSPACE"},
-        {.title = "LEADER", .right = true},
-        {.title = "PROBLEM", .elastic = true},
-    };
-    struct table table;
+static void describe(struct columns *out, const struct row *row,
+                     const struct txn_show_names *names) {
     struct buf text;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
     buf_init(&text, TEXT_BUF_MAX);
-    for (const struct row *row = rows; row < rows + count; row++) {
-        table_cell(&table, "%" PRIu64, row->is.shard);
-        table_cell(&table, "%s", txn_show_keyspace(names, row->is.keyspace_id));
-        if (row->leader != 0) {
-            table_cell(&table, "%" PRIu32, row->leader);
-        } else {
-            table_cell(&table, "-");
-        }
-        table_cell_bytes(&table, trouble_text(row, &text));
-    }
-    cli_print_table(cli, &table);
+    columns_fields(out, &row->is, "id=shard[SHARD]");
+    columns_text(out, "KEYSPACE", "keyspace", txn_show_keyspace(names, row->is.keyspace_id));
+    columns_number(out, "LEADER|-", "leader", row->leader);
+    columns_fields(out, &row->is,
+                   "voters_short lock_age_us slowest_us replication_lag apply_lag closed_age_us");
+    columns_bytes(out, "PROBLEM", NULL, trouble_text(row, &text));
     buf_deinit(&text);
 }
 
@@ -156,16 +132,14 @@ static void show(struct cli *cli, const struct gather *gather, const struct txn_
     struct row *rows = rank(gather, &count);
     const size_t limit = args_number(&cli->args, "limit");
     const size_t shown = count < limit ? count : limit;
-    if (cli->format == CLI_JSON) {
-        json_t *shards = json_array();
-        for (size_t i = 0; i < shown; i++) {
-            (void)json_array_append_new(shards, row_json(&rows[i], names));
-        }
-        cli_print_json(cli,
-                       json_pack("{s:o,s:I,s:o}", "shards", shards, "left_out",
-                                 (json_int_t)(count - shown), "nodes", gather_nodes_json(gather)));
-    } else {
-        print_rows(cli, rows, shown, names);
+    struct columns *out = columns_create(cli);
+    for (size_t i = 0; i < shown; i++) {
+        describe(columns_row(out), &rows[i], names);
+    }
+    json_t *more = json_pack("{s:I,s:o}", "left_out", (json_int_t)(count - shown), "nodes",
+                             gather_nodes_json(gather));
+    columns_show(out, "shards", more, ">SHARD, KEYSPACE, >LEADER, ~PROBLEM");
+    if (cli->format == CLI_TABLE) {
         if (shown < count) { cli_note(cli, "%zu more: raise --limit", count - shown); }
         gather_note_silent(cli, gather);
     }

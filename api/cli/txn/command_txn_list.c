@@ -5,6 +5,7 @@
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/call.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/gather.h"
 #include "dataplane/base/mem.h"
 
@@ -78,128 +79,62 @@ static const Lightcone__V1__TxnDriven *driver_of(const struct listing *self,
     return found;
 }
 
-static void print_row(struct listing *self, struct table *table, const struct row *row) {
-    const Lightcone__V1__TxnHolder *holder = row->holder;
-    char id[TXN_SHOW_ID_SIZE];
-    char age[TEXT_SIZE];
+static struct columns *describe_prepared(const struct listing *self, size_t shown) {
+    struct columns *out = columns_create(self->cli);
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
-    table_cell(table, "%s", txn_show_id(holder->txn_id, id));
-    table_cell(table, "%s", units_format_duration(holder->age_us * 1000, age));
-    table_cell(table, "%" PRIu64, holder->shard);
-    table_cell(table, "%" PRIu32, row->node);
-    table_cell(table, "%" PRIu32, holder->waiter_count);
-    txn_show_driver(driver_of(self, holder), &text);
-    table_cell_bytes(table, buf_slice(&text));
-    buf_reset(&text);
-    for (size_t i = 0; i < holder->n_locks; i++) {
-        text_add_string(&text, i == 0 ? "" : ", ");
-        txn_show_lock(&self->names, holder->locks[i], &text);
+    for (const struct row *row = self->rows; row < self->rows + shown; row++) {
+        txn_show_holder(columns_row(out), &self->names, row->node, row->holder);
+        buf_reset(&text);
+        txn_show_driver(driver_of(self, row->holder), &text);
+        columns_bytes(out, "COORDINATOR", NULL, buf_slice(&text));
     }
-    if (holder->lock_count > holder->n_locks) {
-        text_addf(&text, ", %zu more", (size_t)holder->lock_count - holder->n_locks);
-    }
-    table_cell_bytes(table, buf_slice(&text));
     buf_deinit(&text);
+    return out;
 }
 
-// Locks of interactive transactions, which are no part of what is prepared.
-static void print_held(struct listing *self) {
-    static const struct table_column columns[] = {
-        {.title = "TXN"},
-        {.title = "HELD", .right = true},
-        {.title = "EXPIRES IN", .right = true},
-        {.title = "SHARD", .right = true},
-        {.title = "LEADER", .right = true},
-        {.title = "LOCKED FOR UPDATE", .elastic = true},
-    };
-    char text[TEXT_SIZE];
-    struct table table;
-    struct buf key;
-    buf_init(&key, TEXT_BUF_MAX);
-    table_init(&table, columns, 6);
-    for (size_t i = 0; i < self->gather.count; i++) {
-        const Lightcone__V1__TxnListResponse *answer = answer_at(self, i);
-        for (size_t k = 0; answer != NULL && k < answer->n_held; k++) {
-            const Lightcone__V1__TxnHeldKey *held = answer->held[k];
-            buf_reset(&key);
-            txn_show_key(&self->names, held->key, &key);
-            table_cell(&table, "%s", txn_show_id(held->txn_id, text));
-            table_cell(&table, "%s", units_format_duration(held->held_us * 1000, text));
-            table_cell(&table, "%s", units_format_duration(held->remaining_us * 1000, text));
-            table_cell(&table, "%" PRIu64, held->shard);
-            table_cell(&table, "%" PRIu32, answer->node);
-            table_cell_bytes(&table, buf_slice(&key));
-        }
-    }
-    (void)fputc('\n', self->cli->out);
-    cli_print_table(self->cli, &table);
-    buf_deinit(&key);
-}
-
-static void print_table(struct listing *self, size_t shown) {
-    static const struct table_column columns[] = {
-        {.title = "TXN"},
-        {.title = "AGE", .right = true},
-        {.title = "SHARD", .right = true},
-        {.title = "LEADER", .right = true},
-        {.title = "WAITERS", .right = true},
-        {.title = "COORDINATOR", .elastic = true},
-        {.title = "LOCKS", .elastic = true},
-    };
-    char age[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, 7);
-    for (size_t i = 0; i < shown; i++) {
-        print_row(self, &table, &self->rows[i]);
-    }
-    if (shown > 0) { table_print(&table, self->cli->out, cli_style(self->cli)); }
-    table_deinit(&table);
-    if (self->holders == 0) { (void)fputs("no prepared transactions\n", self->cli->out); }
-    if (self->held > 0) { print_held(self); }
-    if (self->holders == 0) { return; }
-    cli_note(self->cli, "%" PRIu64 " prepared, the oldest for %s; %" PRIu64 " waiting",
-             self->holders, units_format_duration(self->oldest_us * 1000, age), self->waiting);
-}
-
-static void print_json(struct listing *self, size_t shown) {
-    json_t *object = json_object();
-    json_t *transactions = cli_json_array(object, "transactions");
+static void print(struct listing *self, size_t shown) {
+    struct columns *prepared = describe_prepared(self, shown);
+    // Locks of interactive transactions, which are no part of what is prepared.
+    struct columns *held = columns_create(self->cli);
+    json_t *object = json_pack("{s:o}", "transactions", columns_json(prepared));
     json_t *driven = cli_json_array(object, "driven");
-    json_t *held = cli_json_array(object, "held");
-    for (size_t i = 0; i < shown; i++) {
-        (void)json_array_append_new(
-            transactions,
-            txn_show_holder_json(&self->names, self->rows[i].node, self->rows[i].holder));
-    }
     for (size_t i = 0; i < self->gather.count; i++) {
         const Lightcone__V1__TxnListResponse *answer = answer_at(self, i);
         for (size_t k = 0; answer != NULL && k < answer->n_driven; k++) {
             (void)json_array_append_new(driven, txn_show_driven_json(answer->driven[k]));
         }
         for (size_t k = 0; answer != NULL && k < answer->n_held; k++) {
-            (void)json_array_append_new(
-                held, txn_show_held_json(&self->names, answer->node, answer->held[k]));
+            txn_show_held(columns_row(held), &self->names, answer->node, answer->held[k]);
         }
     }
+    cli_json_set(object, "held", columns_json(held));
     cli_json_u64(object, "held_count", self->held);
     cli_json_u64(object, "prepared_count", self->holders);
     cli_json_u64(object, "waiting_count", self->waiting);
     cli_json_u64(object, "locks_oldest_age_us", self->oldest_us);
     cli_json_bool(object, "more", self->holders > shown);
-    (void)json_object_set_new(object, "nodes", gather_nodes_json(&self->gather));
-    cli_print_json(self->cli, object);
+    cli_json_set(object, "nodes", gather_nodes_json(&self->gather));
+    columns_end(self->cli, object);
+    if (self->cli->format == CLI_JSON) { return; }
+    if (shown > 0) {
+        columns_print(prepared, "TXN, >AGE, >SHARD, >LEADER, >WAITERS, ~COORDINATOR, ~LOCKS");
+    }
+    if (self->holders == 0) { (void)fputs("no prepared transactions\n", self->cli->out); }
+    if (self->held > 0) {
+        columns_print_below(held, "TXN, >HELD, >EXPIRES IN, >SHARD, >LEADER, ~LOCKED FOR UPDATE");
+    }
+    if (self->holders == 0) { return; }
+    char age[TEXT_SIZE];
+    cli_note(self->cli, "%" PRIu64 " prepared, the oldest for %s; %" PRIu64 " waiting",
+             self->holders, units_format_duration(self->oldest_us * 1000, age), self->waiting);
 }
 
 static void show(struct listing *self) {
     const uint64_t limit = args_number(&self->cli->args, "limit");
     add_up(self);
     const size_t shown = self->row_count < limit ? self->row_count : (size_t)limit;
-    if (self->cli->format == CLI_JSON) {
-        print_json(self, shown);
-    } else {
-        print_table(self, shown);
-    }
+    print(self, shown);
     if (self->holders > shown) {
         cli_warn(self->cli, "%" PRIu64 " newer transactions are not shown; --limit shows more",
                  self->holders - shown);

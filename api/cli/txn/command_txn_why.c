@@ -7,6 +7,7 @@
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/call.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/gather.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
@@ -317,93 +318,50 @@ static void say_held(const struct why *self) {
     buf_deinit(&key);
 }
 
-// --- Tables
+// --- Tables and JSON
 
-static void print_parts(const struct why *self) {
-    static const struct table_column columns[] = {
-        {.title = "SHARD", .right = true},
-        {.title = "LEADER", .right = true},
-        {.title = "STATE"},
-        {.title = "AT"},
-        {.title = "WAITERS", .right = true},
-        {.title = "FIRST KEY", .elastic = true},
-    };
-    char at[TEXT_SIZE];
-    struct table table;
+static void describe_part(struct columns *out, const struct why *self, const struct part *part) {
+    const Lightcone__V1__TxnRecord *record = part->record;
     struct buf key;
-    table_init(&table, columns, 6);
     buf_init(&key, TEXT_BUF_MAX);
-    for (size_t i = 0; i < self->part_count; i++) {
-        const struct part *part = &self->parts[i];
-        buf_reset(&key);
-        if (part->place != NULL) { txn_show_key(&self->names, part->place->anchor, &key); }
-        table_cell(&table, "%" PRIu64, part->shard);
-        table_cell(&table, "%" PRIu32, part->leader);
-        table_cell(&table, "%s", part_state(self, part));
-        table_cell(&table, "%s", text_format_timestamp(part_timestamp(part), at));
-        table_cell(&table, "%" PRIu32, part->holder == NULL ? 0 : part->holder->waiter_count);
-        table_cell_bytes(&table, key.size == 0 ? SLICE_LITERAL("-") : buf_slice(&key));
-    }
-    (void)fputc('\n', self->cli->out);
-    table_print(&table, self->cli->out, cli_style(self->cli));
+    if (part->place != NULL) { txn_show_key(&self->names, part->place->anchor, &key); }
+    columns_number(out, "SHARD", "shard", part->shard);
+    columns_number(out, "LEADER", "leader", part->leader);
+    columns_text(out, "STATE", "state", part_state(self, part));
+    columns_number(out, "AT:time", NULL, part_timestamp(part));
+    columns_number(out, "WAITERS", NULL, part->holder == NULL ? 0 : part->holder->waiter_count);
+    columns_bytes(out, "FIRST KEY|-", NULL, buf_slice(&key));
+    cli_json_set(out->json, "anchor",
+                 part->place == NULL ? json_null()
+                                     : txn_show_key_json(&self->names, part->place->anchor));
+    cli_json_timestamp(out->json, "prepared",
+                       part->holder != NULL ? part->holder->prepared
+                       : record != NULL     ? record->prepared
+                                            : 0);
+    cli_json_timestamp(out->json, "commit", record != NULL ? record->commit : 0);
+    cli_json_bool(out->json, "forgotten", record != NULL && record->forgotten != 0);
     buf_deinit(&key);
-    table_deinit(&table);
 }
 
-static void print_waiters(const struct why *self) {
-    static const struct table_column columns[] = {
-        {.title = "WAITER"},
-        {.title = "SHARD", .right = true},
-        {.title = "WAITED", .right = true},
-        {.title = "STARTED", .elastic = true},
-    };
-    char id[TXN_SHOW_ID_SIZE];
-    char text[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, 4);
+static void print_text(const struct why *self, const struct columns *parts) {
+    struct columns *waiters = columns_create(self->cli);
     for (size_t i = 0; i < self->part_count; i++) {
         const Lightcone__V1__TxnHolder *holder = self->parts[i].holder;
         for (size_t k = 0; holder != NULL && k < holder->n_waiters; k++) {
-            const Lightcone__V1__TxnWaiter *waiter = holder->waiters[k];
-            const bool read = waiter->txn_id.len == 0;
-            table_cell(&table, "%s", read ? "a read" : txn_show_id(waiter->txn_id, id));
-            table_cell(&table, "%" PRIu64, waiter->shard);
-            table_cell(&table, "%s", units_format_duration(waiter->waited_us * 1000, text));
-            table_cell(&table, "%s", text_format_timestamp(waiter->begin, text));
+            txn_show_waiter(columns_row(waiters), &self->names, holder->waiters[k]);
         }
     }
-    (void)fputc('\n', self->cli->out);
-    cli_print_table(self->cli, &table);
-}
-
-static void print_text(const struct why *self) {
     say_state(self);
     say_driver(self);
     say_obstacles(self);
     say_waits(self);
     say_held(self);
-    if (self->part_count > 0) { print_parts(self); }
-    if (self->waiter_count > 0) { print_waiters(self); }
-}
-
-// --- JSON
-
-static json_t *part_json(const struct why *self, const struct part *part) {
-    json_t *object = json_object();
-    const Lightcone__V1__TxnRecord *record = part->record;
-    cli_json_u64(object, "shard", part->shard);
-    cli_json_u64(object, "leader", part->leader);
-    cli_json_string(object, "state", part_state(self, part));
-    (void)json_object_set_new(
-        object, "anchor",
-        part->place == NULL ? json_null() : txn_show_key_json(&self->names, part->place->anchor));
-    cli_json_timestamp(object, "prepared",
-                       part->holder != NULL ? part->holder->prepared
-                       : record != NULL     ? record->prepared
-                                            : 0);
-    cli_json_timestamp(object, "commit", record != NULL ? record->commit : 0);
-    cli_json_bool(object, "forgotten", record != NULL && record->forgotten != 0);
-    return object;
+    if (self->part_count > 0) {
+        columns_print_below(parts, ">SHARD, >LEADER, STATE, AT, >WAITERS, ~FIRST KEY");
+    }
+    if (self->waiter_count > 0) {
+        columns_print_below(waiters, "WAITER, >SHARD, >WAITED, ~STARTED");
+    }
 }
 
 static json_t *outcome_json(const struct why *self) {
@@ -415,40 +373,40 @@ static json_t *outcome_json(const struct why *self) {
     return object;
 }
 
-static void print_json(const struct why *self) {
-    char id[TXN_SHOW_ID_SIZE];
-    json_t *object = json_object();
-    session_txn_text(self->txn, id);
-    cli_json_string(object, "txn_id", id);
-    cli_json_string(object, "state", state_name(self));
-    (void)json_object_set_new(object, "outcome", outcome_json(self));
-    json_t *parts = cli_json_array(object, "participants");
-    json_t *holders = cli_json_array(object, "holders");
-    json_t *waits = cli_json_array(object, "waits");
-    json_t *driven = cli_json_array(object, "driven");
-    json_t *held = cli_json_array(object, "held");
+static void print_json(const struct why *self, struct columns *parts) {
+    struct columns *holders = columns_create(self->cli);
+    struct columns *waits = columns_create(self->cli);
+    struct columns *held = columns_create(self->cli);
+    json_t *driven = json_array();
     for (size_t i = 0; i < self->part_count; i++) {
         const struct part *part = &self->parts[i];
-        (void)json_array_append_new(parts, part_json(self, part));
         if (part->holder == NULL) { continue; }
-        (void)json_array_append_new(holders,
-                                    txn_show_holder_json(&self->names, part->leader, part->holder));
+        txn_show_holder(columns_row(holders), &self->names, part->leader, part->holder);
     }
     for (size_t i = 0; i < self->gather.count; i++) {
         const Lightcone__V1__TxnWhyResponse *answer = answer_at(self, i);
         for (size_t k = 0; answer != NULL && k < answer->n_waits; k++) {
-            (void)json_array_append_new(waits,
-                                        txn_show_waiter_json(&self->names, answer->waits[k]));
+            txn_show_waiter(columns_row(waits), &self->names, answer->waits[k]);
         }
         for (size_t k = 0; answer != NULL && k < answer->n_driven; k++) {
             (void)json_array_append_new(driven, txn_show_driven_json(answer->driven[k]));
         }
         for (size_t k = 0; answer != NULL && k < answer->n_held; k++) {
-            (void)json_array_append_new(
-                held, txn_show_held_json(&self->names, answer->node, answer->held[k]));
+            txn_show_held(columns_row(held), &self->names, answer->node, answer->held[k]);
         }
     }
-    (void)json_object_set_new(object, "nodes", gather_nodes_json(&self->gather));
+    char id[TXN_SHOW_ID_SIZE];
+    json_t *object = json_object();
+    session_txn_text(self->txn, id);
+    cli_json_string(object, "txn_id", id);
+    cli_json_string(object, "state", state_name(self));
+    cli_json_set(object, "outcome", outcome_json(self));
+    cli_json_set(object, "participants", columns_json(parts));
+    cli_json_set(object, "holders", columns_json(holders));
+    cli_json_set(object, "waits", columns_json(waits));
+    cli_json_set(object, "driven", driven);
+    cli_json_set(object, "held", columns_json(held));
+    cli_json_set(object, "nodes", gather_nodes_json(&self->gather));
     cli_print_json(self->cli, object);
 }
 
@@ -467,10 +425,14 @@ static enum cli_exit show(struct why *self) {
             .hint = "outcomes are kept for 24 h; check with `txn status KEYSPACE KEY TXN_ID`"};
         return cli_fail(self->cli, &error);
     }
+    struct columns *parts = columns_create(self->cli);
+    for (size_t i = 0; i < self->part_count; i++) {
+        describe_part(columns_row(parts), self, &self->parts[i]);
+    }
     if (self->cli->format == CLI_JSON) {
-        print_json(self);
+        print_json(self, parts);
     } else {
-        print_text(self);
+        print_text(self, parts);
     }
     gather_note_silent(self->cli, &self->gather);
     return CLI_OK;

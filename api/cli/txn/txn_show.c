@@ -5,7 +5,7 @@
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "dataplane/shard/shard.h"
 
 #include <inttypes.h>
@@ -115,42 +115,41 @@ void txn_show_driver(const Lightcone__V1__TxnDriven *driven, struct buf *out) {
     }
 }
 
-// Returns a new object with "txn_id".
-static json_t *txn_json(ProtobufCBinaryData txn) {
-    char id[TXN_SHOW_ID_SIZE];
-    return json_pack("{s:s}", "txn_id", txn_show_id(txn, id));
-}
-
 json_t *txn_show_driven_json(const Lightcone__V1__TxnDriven *driven) {
-    return json_fields(txn_json(driven->txn_id), driven,
+    char id[TXN_SHOW_ID_SIZE];
+    return json_fields(json_pack("{s:s}", "txn_id", txn_show_id(driven->txn_id, id)), driven,
                        "attempt:time attempt_tag begin:time node phase recovering told "
                        "participant_count attempts");
 }
 
-json_t *txn_show_held_json(const struct txn_show_names *names, uint32_t node,
-                           const Lightcone__V1__TxnHeldKey *held) {
-    json_t *object = txn_json(held->txn_id);
-    cli_json_u64(object, "node", node);
-    cli_json_u64(object, "shard", held->shard);
-    cli_json_set(object, "key", txn_show_key_json(names, held->key));
-    return json_fields(object, held, "begin:time held_us remaining_us");
+void txn_show_held(struct columns *out, const struct txn_show_names *names, uint32_t node,
+                   const Lightcone__V1__TxnHeldKey *held) {
+    char id[TXN_SHOW_ID_SIZE];
+    struct buf key;
+    buf_init(&key, TEXT_BUF_MAX);
+    txn_show_key(names, held->key, &key);
+    columns_text(out, "TXN", "txn_id", txn_show_id(held->txn_id, id));
+    columns_number(out, "LEADER", "node", node);
+    columns_fields(out, held, "shard[SHARD]");
+    cli_json_set(out->json, "key", txn_show_key_json(names, held->key));
+    columns_bytes(out, "LOCKED FOR UPDATE", NULL, buf_slice(&key));
+    columns_fields(out, held, "begin:time held_us[HELD:us] remaining_us[EXPIRES IN:us]");
+    buf_deinit(&key);
 }
 
 // --- Holders
 
-json_t *txn_show_waiter_json(const struct txn_show_names *names,
-                             const Lightcone__V1__TxnWaiter *waiter) {
+void txn_show_waiter(struct columns *out, const struct txn_show_names *names,
+                     const Lightcone__V1__TxnWaiter *waiter) {
     char id[TXN_SHOW_ID_SIZE];
-    json_t *object = json_object();
-    cli_json_string(object, "txn_id",
-                    waiter->txn_id.len == 0 ? NULL : txn_show_id(waiter->txn_id, id));
-    cli_json_string(object, "holder", txn_show_id(waiter->holder, id));
-    (void)json_fields(object, waiter, "shard begin:time waited_us");
+    columns_text(out, "WAITER", "txn_id",
+                 waiter->txn_id.len == 0 ? NULL : txn_show_id(waiter->txn_id, id));
+    if (waiter->txn_id.len == 0) { columns_cell(out, "WAITER", "a read"); }
+    cli_json_string(out->json, "holder", txn_show_id(waiter->holder, id));
+    columns_fields(out, waiter, "shard[SHARD] begin:time[STARTED] waited_us[WAITED:us]");
     if (waiter->queued_key.len > 0) {
-        (void)json_object_set_new(object, "queued_key",
-                                  txn_show_key_json(names, waiter->queued_key));
+        cli_json_set(out->json, "queued_key", txn_show_key_json(names, waiter->queued_key));
     }
-    return object;
 }
 
 static json_t *lock_json(const struct txn_show_names *names,
@@ -162,22 +161,33 @@ static json_t *lock_json(const struct txn_show_names *names,
     return object;
 }
 
-json_t *txn_show_holder_json(const struct txn_show_names *names, uint32_t node,
-                             const Lightcone__V1__TxnHolder *holder) {
-    json_t *object =
-        json_fields(txn_json(holder->txn_id), holder, "attempt:time attempt_tag begin:time");
-    cli_json_u64(object, "node", node);
-    cli_json_u64(object, "shard", holder->shard);
-    cli_json_string(object, "state", "prepared");
-    (void)json_fields(object, holder, "prepared:time age_us participant_count home lock_count");
-    json_t *locks = cli_json_array(object, "locks");
+void txn_show_holder(struct columns *out, const struct txn_show_names *names, uint32_t node,
+                     const Lightcone__V1__TxnHolder *holder) {
+    char id[TXN_SHOW_ID_SIZE];
+    columns_text(out, "TXN", "txn_id", txn_show_id(holder->txn_id, id));
+    columns_fields(out, holder, "attempt:time attempt_tag begin:time");
+    columns_number(out, "LEADER", "node", node);
+    columns_fields(out, holder, "shard[SHARD]");
+    cli_json_string(out->json, "state", "prepared");
+    columns_fields(out, holder, "prepared:time age_us[AGE:us] participant_count home lock_count");
+    json_t *locks = cli_json_array(out->json, "locks");
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
     for (size_t i = 0; i < holder->n_locks; i++) {
         (void)json_array_append_new(locks, lock_json(names, holder->locks[i]));
+        text_add_string(&text, i == 0 ? "" : ", ");
+        txn_show_lock(names, holder->locks[i], &text);
     }
-    cli_json_u64(object, "waiter_count", holder->waiter_count);
-    json_t *waiters = cli_json_array(object, "waiters");
+    if (holder->lock_count > holder->n_locks) {
+        text_addf(&text, ", %zu more", (size_t)holder->lock_count - holder->n_locks);
+    }
+    columns_bytes(out, "LOCKS", NULL, buf_slice(&text));
+    buf_deinit(&text);
+    columns_fields(out, holder, "waiter_count[WAITERS]");
+    json_t *waiters = cli_json_array(out->json, "waiters");
     for (size_t i = 0; i < holder->n_waiters; i++) {
-        (void)json_array_append_new(waiters, txn_show_waiter_json(names, holder->waiters[i]));
+        json_t *waiter = json_object();
+        txn_show_waiter(COLUMNS_MEMBERS_OF(waiter), names, holder->waiters[i]);
+        (void)json_array_append_new(waiters, waiter);
     }
-    return object;
 }

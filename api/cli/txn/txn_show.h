@@ -7,6 +7,7 @@
 // See:        api/cli/README.md; api/proto/lightcone.proto
 #pragma once
 
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/gather.h"
 #include "api/toolkit/session/session.h"
 
@@ -41,10 +42,10 @@ void txn_show_driver(const Lightcone__V1__TxnDriven *driven, struct buf *out);
 
 // {"keyspace", "key"}
 json_t *txn_show_key_json(const struct txn_show_names *names, ProtobufCBinaryData key);
-json_t *txn_show_waiter_json(const struct txn_show_names *names,
-                             const Lightcone__V1__TxnWaiter *waiter);
-json_t *txn_show_holder_json(const struct txn_show_names *names, uint32_t node,
-                             const Lightcone__V1__TxnHolder *holder);
+void txn_show_waiter(struct columns *out, const struct txn_show_names *names,
+                     const Lightcone__V1__TxnWaiter *waiter);
+void txn_show_holder(struct columns *out, const struct txn_show_names *names, uint32_t node,
+                     const Lightcone__V1__TxnHolder *holder);
 json_t *txn_show_driven_json(const Lightcone__V1__TxnDriven *driven);
-json_t *txn_show_held_json(const struct txn_show_names *names, uint32_t node,
-                           const Lightcone__V1__TxnHeldKey *held);
+void txn_show_held(struct columns *out, const struct txn_show_names *names, uint32_t node,
+                   const Lightcone__V1__TxnHeldKey *held);

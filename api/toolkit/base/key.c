@@ -31,18 +31,6 @@ void key_add_field(struct cli *cli, struct buf *line, struct slice key, char sep
     text_add(line, slice_make(&separator, 1));
 }
 
-void key_add_cell(const struct cli *cli, struct table *table, struct slice key) {
-    if (!cli->tuples) {
-        table_cell_bytes(table, key);
-        return;
-    }
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    format(key, &text);
-    table_cell_escaped(table, buf_slice(&text));
-    buf_deinit(&text);
-}
-
 void key_add_escaped(const struct cli *cli, struct buf *out, struct slice key) {
     if (cli->tuples) {
         format(key, out);

@@ -2,7 +2,7 @@
 // key.h - what --tuples means for keys in arguments and in output.
 // Invariants: without --tuples, no key is read as a tuple, or printed as one in a result. With it,
 //             every printed key reads back to the same bytes.
-// Ownership:  results are appended to the caller's buffer, table or object.
+// Ownership:  results are appended to the caller's buffer or object.
 // See:        docs/reference/tuples.md "In the CLI"; tests/cluster/cli/tuples_test.py
 #pragma once
 
@@ -13,10 +13,9 @@
 // Whether an argument is to be read as a tuple.
 bool key_is_tuple(const struct cli *cli, const char *text, bool literal);
 
-// These correspond to cli_add_field, table_cell_bytes and cli_json_bytes. For a tuple, JSON gets
+// These correspond to cli_add_field, text_escape and cli_json_bytes. For a tuple, JSON gets
 // the additional member "NAME_tuple".
 void key_add_field(struct cli *cli, struct buf *line, struct slice key, char separator);
-void key_add_cell(const struct cli *cli, struct table *table, struct slice key);
 void key_add_escaped(const struct cli *cli, struct buf *out, struct slice key);
 void key_add_json(const struct cli *cli, json_t *object, const char *name, struct slice key);
 

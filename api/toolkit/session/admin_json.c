@@ -3,7 +3,7 @@
 #include "api/toolkit/session/admin_json.h"
 
 #include "api/toolkit/base/text.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard.h"
@@ -21,40 +21,39 @@ const char *admin_json_skew_state(Lightcone__V1__SkewState state) {
     return (size_t)state < sizeof(names) / sizeof(names[0]) ? names[state] : "?";
 }
 
-const char *admin_json_raft_role(Lightcone__V1__RaftRole role) {
-    static const char *const names[] = {"unknown", "follower", "precandidate", "candidate",
-                                        "leader"};
-    return (size_t)role < sizeof(names) / sizeof(names[0]) ? names[role] : "?";
-}
-
-json_t *admin_json_node(const Lightcone__V1__Node *node) {
-    json_t *object = json_of(node, "id state");
+static void describe_node(struct columns *out, const Lightcone__V1__Node *node) {
+    columns_fields(out, node, "id[NODE] state[STATE]");
     const bool ordered = node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_DRAINED ||
                          node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LEAVING;
-    cli_json_bool(object, "alive",
+    cli_json_bool(out->json, "alive",
                   node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LIVE ||
                       (ordered && node->silent_ms == 0));
-    (void)json_fields(object, node,
-                      "silent_ms disk_state(disk_state disk_free_percent) clock_state? rpc_address "
-                      "peer_address region zone host?");
-    (void)json_object_set_new(object, "latitude", json_real(node->latitude_microdegrees / 1e6));
-    (void)json_object_set_new(object, "longitude", json_real(node->longitude_microdegrees / 1e6));
-    return json_fields(object, node, "version");
+    columns_fields(out, node,
+                   "silent_ms[SILENT FOR:ms|-] disk_state(disk_state[DISK] disk_free_percent) "
+                   "clock_state?[CLOCK] rpc_address[CLIENTS] peer_address[PEERS] region[REGION] "
+                   "zone[ZONE] host?");
+    if (node->disk_state[0] != '\0') { columns_cell(out, "FREE", "%u%%", node->disk_free_percent); }
+    cli_json_set(out->json, "latitude", json_real(node->latitude_microdegrees / 1e6));
+    cli_json_set(out->json, "longitude", json_real(node->longitude_microdegrees / 1e6));
+    columns_fields(out, node, "version");
 }
 
-json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace) {
-    return json_of(
-        keyspace,
-        "id name replicas version retention_ms ttl_ms strict? etcd? "
+static void describe_keyspace(struct columns *out, const Lightcone__V1__Keyspace *keyspace) {
+    columns_fields(
+        out, keyspace,
+        "id[ID] name[NAME] replicas version retention_ms ttl_ms strict? etcd? "
         "options?{provenance? max_size? max_ops? max_bandwidth? used_size? manual_compaction?} "
         "home?{keyspace region number detached initializing removed} "
         "deletion?{since:time by left_ms} "
         "policy?{voters survive regions leaders read_regions? max_read_age_ms?}");
 }
 
+json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace) {
+    return admin_json_message(&keyspace->base);
+}
+
 json_t *admin_json_recovery(const Lightcone__V1__ShardRecovery *recovery) {
-    return json_of(recovery,
-                   "survivor last_term last_index config_epoch since(since:time by reason)");
+    return admin_json_message(&recovery->base);
 }
 
 void admin_json_cluster_id(json_t *object, ProtobufCBinaryData id) {
@@ -135,10 +134,12 @@ const char *admin_json_health(Lightcone__V1__ReplicaHealth health) {
     return "unknown";
 }
 
-json_t *admin_json_replica(const Lightcone__V1__ShardReplica *replica) {
-    json_t *object = json_of(replica, "node");
-    cli_json_string(object, "role", admin_json_replica_role(replica->role));
-    return json_fields(object, replica, "incarnation outgoing");
+static void describe_replica(struct columns *out, const Lightcone__V1__ShardReplica *replica) {
+    const char *role = admin_json_replica_role(replica->role);
+    columns_fields(out, replica, "node[MEMBER]");
+    cli_json_string(out->json, "role", role);
+    columns_cell(out, "ROLE", "%s%s", role, replica->outgoing != 0 ? ", was voter" : "");
+    columns_fields(out, replica, "incarnation[INCARNATION] outgoing");
 }
 
 const char *admin_json_merge_state(const Lightcone__V1__Shard *shard) {
@@ -149,44 +150,63 @@ const char *admin_json_merge_state(const Lightcone__V1__Shard *shard) {
                                                                                      : NULL;
 }
 
-json_t *admin_json_shard(const Lightcone__V1__Shard *shard, const char *keyspace_name) {
+void admin_json_describe_shard(struct columns *out, const Lightcone__V1__Shard *shard,
+                               const char *keyspace_name) {
     struct admin_json_range range = admin_json_range_of(shard);
-    json_t *object = json_of(shard, "id");
+    json_t *object = out->json;
+    columns_fields(out, shard, "id[SHARD]");
     cli_json_u64(object, "keyspace_id", range.keyspace);
-    if (keyspace_name != NULL) { cli_json_string(object, "keyspace", keyspace_name); }
+    if (keyspace_name != NULL) { columns_text(out, "KEYSPACE", "keyspace", keyspace_name); }
     cli_json_bytes(object, "start", range.start);
     if (range.unbounded) {
         cli_json_string(object, "end", NULL);
     } else {
         cli_json_bytes(object, "end", range.end);
     }
-    (void)json_fields(object, shard, "epoch config_epoch leader term version");
+    columns_fields(out, shard, "epoch[EPOCH] config_epoch leader[LEADER|?] term[TERM] version");
     const char *merge = admin_json_merge_state(shard);
     if (merge != NULL) { cli_json_string(object, "merge", merge); }
-    json_t *replicas = cli_json_array(object, "replicas");
-    for (size_t i = 0; i < shard->n_replicas; i++) {
-        (void)json_array_append_new(replicas, admin_json_replica(shard->replicas[i]));
-    }
+    columns_fields(out, shard, "replicas");
     json_t *targets = cli_json_array(object, "targets");
     for (size_t i = 0; i < shard->n_targets; i++) {
         (void)json_array_append_new(
             targets, json_pack("{s:I,s:s}", "node", (json_int_t)shard->targets[i]->node, "role",
                                admin_json_replica_role(shard->targets[i]->role)));
     }
+}
+
+json_t *admin_json_shard(const Lightcone__V1__Shard *shard, const char *keyspace_name) {
+    json_t *object = json_object();
+    admin_json_describe_shard(COLUMNS_MEMBERS_OF(object), shard, keyspace_name);
     return object;
 }
 
 json_t *admin_json_topic(const Lightcone__V1__Topic *topic) {
-    return json_of(topic,
-                   "keyspace name paused refusals_max visibility_ms bytes_max deliveries_max");
+    return admin_json_message(&topic->base);
+}
+
+void admin_json_describe(struct columns *out, const ProtobufCMessage *message) {
+    const ProtobufCMessageDescriptor *type = message->descriptor;
+    const void *any = message;
+    if (type == &lightcone__v1__node__descriptor) {
+        describe_node(out, any);
+    } else if (type == &lightcone__v1__keyspace__descriptor) {
+        describe_keyspace(out, any);
+    } else if (type == &lightcone__v1__shard_replica__descriptor) {
+        describe_replica(out, any);
+    } else if (type == &lightcone__v1__topic__descriptor) {
+        columns_fields(
+            out, any,
+            "keyspace[KEYSPACE] name[TOPIC] paused refusals_max visibility_ms bytes_max deliveries_max");
+    } else {
+        ASSERT(type == &lightcone__v1__shard_recovery__descriptor);
+        columns_fields(out, any,
+                       "survivor last_term last_index config_epoch since(since:time by reason)");
+    }
 }
 
 json_t *admin_json_message(const ProtobufCMessage *message) {
-    const ProtobufCMessageDescriptor *type = message->descriptor;
-    const void *any = message;
-    if (type == &lightcone__v1__node__descriptor) { return admin_json_node(any); }
-    if (type == &lightcone__v1__keyspace__descriptor) { return admin_json_keyspace(any); }
-    if (type == &lightcone__v1__topic__descriptor) { return admin_json_topic(any); }
-    ASSERT(type == &lightcone__v1__shard_recovery__descriptor);
-    return admin_json_recovery(any);
+    json_t *object = json_object();
+    admin_json_describe(COLUMNS_MEMBERS_OF(object), message);
+    return object;
 }

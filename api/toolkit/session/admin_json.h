@@ -6,18 +6,16 @@
 // See:        api/proto/lightcone.proto
 #pragma once
 
-#include "api/proto/lightcone.pb-c.h"
-#include "api/toolkit/base/cli.h"
+#include "api/toolkit/session/columns.h"
 
 const char *admin_json_node_state(Lightcone__V1__NodeState state);
 const char *admin_json_skew_state(Lightcone__V1__SkewState state);
 const char *admin_json_replica_role(Lightcone__V1__ReplicaRole role);
 const char *admin_json_health(Lightcone__V1__ReplicaHealth health);
-json_t *admin_json_replica(const Lightcone__V1__ShardReplica *replica);
-const char *admin_json_raft_role(Lightcone__V1__RaftRole role);
-// Returns the standard form of a Node, Keyspace, Topic or ShardRecovery.
+// Adds the standard columns of a Node, Keyspace, Topic, ShardReplica or ShardRecovery to a row.
+void admin_json_describe(struct columns *out, const ProtobufCMessage *message);
+// Returns only their members.
 json_t *admin_json_message(const ProtobufCMessage *message);
-json_t *admin_json_node(const Lightcone__V1__Node *node);
 json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace);
 json_t *admin_json_recovery(const Lightcone__V1__ShardRecovery *recovery);
 // "cluster_id" as hexadecimal digits, null when there is none.
@@ -36,6 +34,8 @@ struct admin_json_range admin_json_range_of(const Lightcone__V1__Shard *shard);
 struct slice *admin_json_split_keys(const Lightcone__V1__MapGetResponse *map, uint32_t keyspace,
                                     size_t *out_count);
 // Omits "keyspace" if the name is NULL.
+void admin_json_describe_shard(struct columns *out, const Lightcone__V1__Shard *shard,
+                               const char *keyspace_name);
 json_t *admin_json_shard(const Lightcone__V1__Shard *shard, const char *keyspace_name);
 // Returns NULL unless the shard is merging into its left neighbor.
 const char *admin_json_merge_state(const Lightcone__V1__Shard *shard);

@@ -215,15 +215,19 @@ json_t *columns_json(struct columns *self) {
     return json_incref(self->rows);
 }
 
-void columns_show(struct columns *self, const char *name, json_t *more, const char *layout) {
-    if (wants_table(self)) {
-        columns_print(self, layout);
+void columns_end(struct cli *cli, json_t *object) {
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, object);
     } else {
-        json_t *object = json_pack("{s:O}", name, self->rows);
-        if (more != NULL) { (void)json_object_update(object, more); }
-        cli_print_json(self->cli, object);
+        json_decref(object);
     }
-    json_decref(more);
+}
+
+void columns_show(struct columns *self, const char *name, json_t *more, const char *layout) {
+    json_t *object = json_pack("{s:O}", name, self->rows);
+    if (more != NULL) { (void)json_object_update_new(object, more); }
+    columns_print(self, layout);
+    columns_end(self->cli, object);
 }
 
 void columns_show_record(struct columns *self) {

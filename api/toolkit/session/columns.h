@@ -13,7 +13,7 @@ struct columns {
     json_t *json;         // the current row; add members that have no column to it directly
     const char *missing;  // fills the cells that a row lacks; "-" by default
     bool elastic;         // columns_show_record may cut values to the terminal's width
-    // Private. With only `json` set, a description yields just that object.
+    // Private.
     struct cli *cli;
     json_t *rows;
     struct columns_cell *cells;
@@ -21,6 +21,9 @@ struct columns {
     size_t cell_capacity;
     size_t row_count;
 };
+
+// A row without cells, for a command that needs only the members of a description.
+#define COLUMNS_MEMBERS_OF(object) (&(struct columns){.json = (object)})
 
 struct columns *columns_create(struct cli *cli);
 // Begins a row, and returns `self`.
@@ -68,3 +71,5 @@ json_t *columns_json(struct columns *self);
 // These print the table, and nothing with --format json. The second begins with an empty line.
 void columns_print(const struct columns *self, const char *layout);
 void columns_print_below(const struct columns *self, const char *layout);
+// Ends such output: prints the object with --format json. Takes ownership of it.
+void columns_end(struct cli *cli, json_t *object);

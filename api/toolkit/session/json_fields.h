@@ -19,8 +19,8 @@
 //   field:time    a timestamp, as in cli_json_timestamp
 //   field:hex     bytes in hex, or a 64-bit number as 16 hex digits
 //   field:null    null if it is 0, false or empty
-//   field{list}   a message or an array of messages; null if unset. Node, Keyspace, Topic and
-//                 ShardRecovery have their lists in admin_json.c, and need none here
+//   field{list}   a message or an array of messages; null if unset. The types of
+//                 admin_json_describe need no list
 //   field(list)   the items of the list, but only if the field is set
 //   name={list}   a nested object with fields of the same message
 //   field[COLUMN] a singular field that is also a column, as in columns.h. "[" comes after ":"

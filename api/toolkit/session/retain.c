@@ -142,13 +142,9 @@ enum status retain_floor(const struct session *session, struct err *err) {
     return retain_fence(session, &request, &response, err);
 }
 
-json_t *retain_pin_json(const Lightcone__V1__Pin *pin) {
-    return json_of(pin, "id:hex at:time until:time owner");
-}
-
 json_t *retain_json(const Lightcone__V1__ShardRetainResponse *shard) {
     return json_of(shard, "retention_ms gc:time versions_size effects_size outcomes_size "
-                          "pins{id:hex at:time until:time owner} "
+                          "pins{" RETAIN_PIN_FIELDS "} "
                           "swept_gc(sweep={gc=swept_gc:time alive_size history_size dead_size})");
 }
 

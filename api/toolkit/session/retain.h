@@ -53,5 +53,5 @@ NODISCARD enum status retain_fence(const struct session *session,
 NODISCARD enum status retain_floor(const struct session *session, struct err *err);
 
 json_t *retain_json(const Lightcone__V1__ShardRetainResponse *shard);
-json_t *retain_pin_json(const Lightcone__V1__Pin *pin);
+#define RETAIN_PIN_FIELDS "id:hex[ID] at:time[RETAINS FROM] until:time[EXPIRES] owner[OWNER]"
 void retain_print(struct cli *cli, const Lightcone__V1__ShardRetainResponse *shard);

@@ -2,7 +2,7 @@
 // `job list` and `job show`.
 #include "api/proto/job_fields.h"
 #include "api/toolkit/base/text.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "api/tools/job/job.h"
 
 #include <string.h>
@@ -21,60 +21,18 @@ static const char *problem_of(const Lightcone__V1__Job *job) {
                         proto_job_runner_advice(job->regions, arena_alloc(1, ERR_MESSAGE_SIZE)));
 }
 
-static const char *lag_of(const Lightcone__V1__Job *job) {
-    return job->status == NULL
-               ? "-"
-               : units_format_duration(job->lag_ms * 1000000, arena_alloc(1, TEXT_SIZE));
-}
-
 #define MEMBER(field, ...) " " #field "?"
 
-static json_t *job_json(const Lightcone__V1__Job *job) {
-    json_t *object = json_of(job, "name id created:time by paused");
-    json_fields(object, job->spec, "kind keyspace:null destination" PROTO_JOB_FIELDS(MEMBER));
-    cli_json_string(object, "state", state_of(job));
-    cli_json_string(object, "problem", problem_of(job)[0] != '\0' ? problem_of(job) : NULL);
-    if (job->status != NULL) { json_fields(object, job->status, "position:time"); }
-    return json_fields(object, job, "runner:null status(lag_ms) regions?");
-}
-
-static json_t *list_json(const Lightcone__V1__JobListResponse *list) {
-    json_t *object = json_object();
-    json_t *jobs = cli_json_array(object, "jobs");
-    for (size_t i = 0; i < list->n_jobs; i++) {
-        (void)json_array_append_new(jobs, job_json(list->jobs[i]));
-    }
-    return object;
-}
-
-static void print_list(struct cli *cli, const Lightcone__V1__JobListResponse *list) {
-    static const struct table_column columns[] = {{.title = "NAME"},
-                                                  {.title = "KIND"},
-                                                  {.title = "KEYSPACE"},
-                                                  {.title = "STATE"},
-                                                  {.title = "LAG", .right = true},
-                                                  {.title = "RUNNER"},
-                                                  {.title = "DESTINATION", .elastic = true}};
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    for (size_t i = 0; i < list->n_jobs; i++) {
-        const Lightcone__V1__Job *job = list->jobs[i];
-        const char *kind = proto_job_kind_name(job->spec->kind);
-        table_cell(&table, "%s", job->name);
-        table_cell(&table, "%s", kind != NULL ? kind : "?");
-        table_cell(&table, "%s", job->spec->keyspace[0] != '\0' ? job->spec->keyspace : "(all)");
-        table_cell(&table, "%s", state_of(job));
-        table_cell(&table, "%s", lag_of(job));
-        table_cell(&table, "%s", job->runner[0] != '\0' ? job->runner : "-");
-        table_cell(&table, "%s", job->spec->destination);
-    }
-    cli_print_table(cli, &table);
-    for (size_t i = 0; i < list->n_jobs; i++) {
-        const char *problem = problem_of(list->jobs[i]);
-        if (problem[0] != '\0') {
-            (void)fprintf(cli->out, "%s: %s\n", list->jobs[i]->name, problem);
-        }
-    }
+static void describe(struct columns *out, const Lightcone__V1__Job *job) {
+    columns_fields(out, job, "name[NAME] id created:time by paused");
+    columns_fields(
+        out, job->spec,
+        "kind[KIND] keyspace:null[KEYSPACE|(all)] destination[DESTINATION]" PROTO_JOB_FIELDS(
+            MEMBER));
+    columns_text(out, "STATE", "state", state_of(job));
+    cli_json_string(out->json, "problem", problem_of(job)[0] != '\0' ? problem_of(job) : NULL);
+    if (job->status != NULL) { columns_fields(out, job->status, "position:time"); }
+    columns_fields(out, job, "runner:null[RUNNER|-] status(lag_ms[LAG:ms]) regions?");
 }
 
 static const Lightcone__V1__JobListResponse *ask_list(struct cli *cli) {
@@ -83,7 +41,19 @@ static const Lightcone__V1__JobListResponse *ask_list(struct cli *cli) {
 
 static enum cli_exit run_list(struct cli *cli) {
     const Lightcone__V1__JobListResponse *list = ask_list(cli);
-    return SHOW(cli, list, print_list, list_json);
+    if (list == NULL) { return cli->failure; }
+    struct columns *out = columns_create(cli);
+    for (size_t i = 0; i < list->n_jobs; i++) {
+        describe(columns_row(out), list->jobs[i]);
+    }
+    columns_show(out, "jobs", NULL, "NAME, KIND, KEYSPACE, STATE, >LAG, RUNNER, ~DESTINATION");
+    for (size_t i = 0; i < list->n_jobs && cli->format == CLI_TABLE; i++) {
+        const char *problem = problem_of(list->jobs[i]);
+        if (problem[0] != '\0') {
+            (void)fprintf(cli->out, "%s: %s\n", list->jobs[i]->name, problem);
+        }
+    }
+    return CLI_OK;
 }
 
 const Lightcone__V1__Job *job_find(struct cli *cli, const char *name, bool is_optional) {
@@ -99,33 +69,31 @@ const Lightcone__V1__Job *job_find(struct cli *cli, const char *name, bool is_op
     return NULL;
 }
 
-static void print_job(struct cli *cli, const Lightcone__V1__Job *job) {
-    static const struct table_column columns[] = {{.title = "FIELD"}, {.title = "VALUE"}};
+static enum cli_exit run_show(struct cli *cli) {
+    const Lightcone__V1__Job *job = job_find(cli, args_operand(&cli->args, 0), false);
+    if (job == NULL) { return cli->failure; }
     const uint64_t position = job->status != NULL ? job->status->position : 0;
     const char *command = "lightcone";
-    char time[TEXT_SIZE];
-    struct table table;
     for (const char **word = job_command(job, "SECRETS", position); *word != NULL; word++) {
         command = arena_format("%s %s", command, *word);
     }
-    table_init(&table, columns, 2);
-    TABLE_FIELD(&table, "name", "%s", job->name);
-    TABLE_FIELD(&table, "runs", "%s", command);
-    TABLE_FIELD(&table, "state", "%s", state_of(job));
-    if (problem_of(job)[0] != '\0') { TABLE_FIELD(&table, "problem", "%s", problem_of(job)); }
-    TABLE_FIELD(&table, "done up to", "%s", text_format_timestamp(position, time));
-    TABLE_FIELD(&table, "lag", "%s", lag_of(job));
-    TABLE_FIELD(&table, "runner", "%s", job->runner[0] != '\0' ? job->runner : "-");
-    TABLE_FIELD(&table, "regions", "%s", job->regions[0] != '\0' ? job->regions : "any");
-    TABLE_FIELD(&table, "created", "%s", text_format_timestamp(job->created, time));
-    TABLE_FIELD(&table, "last changed by", "%s", job->by);
-    table_print_fields(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
-}
-
-static enum cli_exit run_show(struct cli *cli) {
-    const Lightcone__V1__Job *job = job_find(cli, args_operand(&cli->args, 0), false);
-    return SHOW(cli, job, print_job, job_json);
+    struct columns *out = columns_row(columns_create(cli));
+    describe(COLUMNS_MEMBERS_OF(out->json), job);
+    columns_cell(out, "name", "%s", job->name);
+    columns_cell(out, "runs", "%s", command);
+    columns_cell(out, "state", "%s", state_of(job));
+    if (problem_of(job)[0] != '\0') { columns_cell(out, "problem", "%s", problem_of(job)); }
+    columns_number(out, "done up to:time", NULL, position);
+    columns_cell(out, "lag", "%s",
+                 job->status == NULL
+                     ? "-"
+                     : units_format_duration(job->lag_ms * 1000000, (char[TEXT_SIZE]){0}));
+    columns_text(out, "runner|-", NULL, job->runner);
+    columns_text(out, "regions|any", NULL, job->regions);
+    columns_number(out, "created:time", NULL, job->created);
+    columns_cell(out, "last changed by", "%s", job->by);
+    columns_show_record(out);
+    return CLI_OK;
 }
 
 const struct cli_command commands_job_list = {
