@@ -62,7 +62,7 @@ class CannedNode:
         """Returns the values without which the CLI could not connect, or would never finish. None leaves a field unset."""
         values: dict[str, dict[str, Any]] = {
             "HelloResponse": {"node": None, "serving": True},  # One server stands for both nodes.
-            "ClusterStatusResponse": {"initialized": True, "cluster_version": 11},
+            "ClusterStatusResponse": {"initialized": True, "cluster_version": 13},
             "Node": {"id": index + 1, "rpc_address": self.addresses[index]},
             "Keyspace": {"id": index + 1, "name": "tu"[index]},
             "Shard": {"id": index + 1, "leader": 1, "start": KEY + b"m" * index, "end": b"\0\0\0\2" if index else KEY + b"m"},

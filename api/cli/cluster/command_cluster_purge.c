@@ -290,7 +290,7 @@ static const Lightcone__V1__NodePurgeResponse *list_boundaries(struct purge *sel
     if (response == NULL) { return NULL; }
     if (!response->done) {
         (void)err_set(err, STATUS_UNAVAILABLE, "%s", response->waiting_for);
-    } else if (response->n_boundaries != request.n_keyspace_ids) {
+    } else if (response->n_boundaries != request.n_keyspace_ids) {  // release 0.5
         (void)err_set(err, STATUS_NOT_SUPPORTED,
                       "the node runs an older release, which cannot list the shard boundaries");
     } else {

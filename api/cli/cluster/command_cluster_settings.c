@@ -10,14 +10,14 @@
 
 enum { SETTINGS_MAX = 32, NAME_SIZE = 80 };
 
-// Rewrites a duration or size with or without a unit. Any other text is returned unchanged.
-static char *convert(const char *name, char *text, bool with_unit, char out[UNITS_TEXT_SIZE]) {
+// Gives a duration or size its unit. Any other text is returned unchanged.
+static char *with_unit(const char *name, char *text, char out[UNITS_TEXT_SIZE]) {
     const struct units_range range = {.unit = units_of_setting(name), .max = UINT64_MAX};
     uint64_t value = 0;
     if (range.unit == UNITS_NONE || units_parse(text, range, &value, NULL) != STATUS_OK) {
         return text;
     }
-    return units_format(value, with_unit ? range.unit : UNITS_NONE, out);
+    return units_format(value, range.unit, out);
 }
 
 static void show(struct cli *cli, const Lightcone__V1__ClusterSettingsResponse *list) {
@@ -27,8 +27,8 @@ static void show(struct cli *cli, const Lightcone__V1__ClusterSettingsResponse *
         char text[UNITS_TEXT_SIZE];
         columns_fields(columns_row(out), it,
                        "name[SETTING] value default=default_value help[MEANING]");
-        columns_cell(out, "VALUE", "%s", convert(it->name, it->value, true, text));
-        columns_cell(out, "DEFAULT", "%s", convert(it->name, it->default_value, true, text));
+        columns_cell(out, "VALUE", "%s", with_unit(it->name, it->value, text));
+        columns_cell(out, "DEFAULT", "%s", with_unit(it->name, it->default_value, text));
     }
     columns_show(out, "settings", json_of(list, "nodes_behind"),
                  "SETTING, >VALUE, >DEFAULT, ~MEANING");
@@ -36,7 +36,6 @@ static void show(struct cli *cli, const Lightcone__V1__ClusterSettingsResponse *
 
 static enum cli_exit run_settings(struct cli *cli) {
     char names[SETTINGS_MAX][NAME_SIZE];
-    char values[SETTINGS_MAX][UNITS_TEXT_SIZE];
     Lightcone__V1__Setting items[SETTINGS_MAX];
     Lightcone__V1__Setting *set[SETTINGS_MAX];
     for (size_t i = 0; i < cli->args.operand_count; i++) {
@@ -46,8 +45,7 @@ static enum cli_exit run_settings(struct cli *cli) {
         (void)snprintf(names[i], NAME_SIZE, "%.*s", (int)(sign - operand), operand);
         lightcone__v1__setting__init(&items[i]);
         items[i].name = names[i];
-        // Nodes of release 0.2 accept only bare numbers.
-        items[i].value = convert(names[i], sign + 1, false, values[i]);
+        items[i].value = sign + 1;
         set[i] = &items[i];
     }
     Lightcone__V1__ClusterSettingsRequest request = LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;

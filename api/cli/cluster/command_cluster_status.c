@@ -410,4 +410,5 @@ const struct cli_command commands_cluster_status = {
                 "  lightcone cluster status --format json\n",
     .options = {options, 2},
     .run = run_status,
+    .any_cluster_version = true,
 };

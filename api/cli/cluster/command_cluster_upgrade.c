@@ -53,4 +53,5 @@ const struct cli_command commands_cluster_upgrade = {
                 "  lightcone cluster upgrade --without 3  # node 3 is permanently lost\n",
     .options = {upgrade_options, 1},
     .run = run_upgrade,
+    .any_cluster_version = true,
 };

@@ -43,7 +43,7 @@ static void describe(struct columns *out, const Lightcone__V1__NodeShowResponse 
                  units_format_duration(show->disk_last_sync_us * 1000, text),
                  units_format_duration(show->disk_worst_sync_us * 1000, worst),
                  show->disk_pending_sync_us > 0 ? ", one in progress" : "");
-    if (show->disk_free_bytes + show->disk_reserve_bytes > 0) {  // an older node does not tell
+    if (show->disk_free_bytes + show->disk_reserve_bytes > 0) {  // 0 until it has been measured
         char reserve[TEXT_SIZE];
         char stores[TEXT_SIZE];
         columns_cell(out, "space", "%s free, reserve %s, stores %s",
@@ -51,10 +51,8 @@ static void describe(struct columns *out, const Lightcone__V1__NodeShowResponse 
                      units_format_size(show->disk_reserve_bytes, reserve),
                      units_format_size(show->store_bytes, stores));
     }
-    if (show->write_state[0] != '\0') {  // an older node does not tell
-        columns_cell(out, "writes", "%s, compaction backlog %" PRIu32 " %%",
-                     write_state_text(show->write_state), show->debt_percent);
-    }
+    columns_cell(out, "writes", "%s, compaction backlog %" PRIu32 " %%",
+                 write_state_text(show->write_state), show->debt_percent);
     columns_cell(out, "clock", "%s", admin_json_skew_state(show->skew_state));
     columns_cell(out, "location", "%s / %s (%.2f, %.2f)", node->region, node->zone,
                  node->latitude_microdegrees / 1e6, node->longitude_microdegrees / 1e6);

@@ -13,6 +13,7 @@ static enum cli_exit start_node(struct cli *cli, const struct dev_cluster *clust
     if (exit != CLI_OK) { return exit; }
     const bool frozen = dev_cluster_state(cluster, node, &process) == DEV_STOPPED;
     if (dev_ask_wait_up(cluster, node, frozen ? 1 : START_MS, &err) != STATUS_OK) {
+        if (dev_ask_report_unmigrated(cli, cluster, node)) { return CLI_FAILED; }
         char path[DEV_FILE_SIZE];
         dev_cluster_path(cluster, node, "log", path);
         return cli_fail_err(cli, &err, frozen ? "lightcone dev kill NODE --signal CONT" : path);

@@ -60,6 +60,7 @@ static void show_log(struct cli *cli, const struct dev_cluster *cluster,
 
 static enum cli_exit node_failed(struct cli *cli, const struct dev_cluster *cluster,
                                  const struct dev_node *node, const struct err *err) {
+    if (dev_ask_report_unmigrated(cli, cluster, node)) { return CLI_FAILED; }
     char hint[DEV_FILE_SIZE + 32];
     char path[DEV_FILE_SIZE];
     dev_cluster_path(cluster, node, "log", path);

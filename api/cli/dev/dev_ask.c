@@ -6,11 +6,13 @@
 #include "api/toolkit/base/parallel.h"
 #include "api/toolkit/base/wait.h"
 #include "api/toolkit/dev/dev_relay.h"
+#include "api/toolkit/formats/lines.h"
 #include "api/toolkit/session/call.h"
 #include "api/toolkit/session/columns.h"
 #include "api/tools/etcd/etcd_target.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 // A node waits for its peers before it tells the cluster's status, and longer for distant ones.
 enum { DEV_STATUS_MS = 3000 };
@@ -153,6 +155,35 @@ enum cli_exit dev_ask_start(struct cli *cli, const struct dev_cluster *cluster,
         hint = "stop the process that is using the port; a cluster's ports cannot be changed";
     }
     return cli_fail_err(cli, &err, hint);
+}
+
+// The nodes run detached, so their exit codes are unknown. A refusal is the last line of the log.
+bool dev_ask_report_unmigrated(struct cli *cli, const struct dev_cluster *cluster,
+                               const struct dev_node *node) {
+    char path[DEV_FILE_SIZE];
+    dev_cluster_path(cluster, node, "log", path);
+    FILE *file = dev_cluster_state(cluster, node, NULL) == DEV_DOWN ? fopen(path, "re") : NULL;
+    if (file == NULL) { return false; }
+    static const char mark[] = "`lightconed migrate ";
+    const char *refusal = NULL;
+    struct lines lines;
+    struct slice line = SLICE_EMPTY;
+    bool end = false;
+    lines_init(&lines, file, 1 << 20);
+    while (lines_next(&lines, &line, &end, NULL) == STATUS_OK && !end) {
+        const bool refuses = slice_has_prefix(line, SLICE_LITERAL("lightconed: ")) &&
+                             memmem(line.data, line.size, mark, strlen(mark)) != NULL;
+        refusal = refuses ? arena_escape(line) : NULL;
+    }
+    lines_deinit(&lines);
+    (void)fclose(file);
+    if (refusal == NULL) { return false; }
+    (void)cli_fail_text(
+        cli, STATUS_FAILED_PRECONDITION, refusal,
+        arena_format(
+            "run `lightconed migrate` on each of %s/node-*/data and try again, or delete the cluster with lightcone dev down --wipe",
+            cluster->dir));
+    return true;
 }
 
 // --- The table

@@ -45,6 +45,9 @@ NODISCARD enum cli_exit dev_ask_operand(struct cli *cli, struct dev_cluster *clu
 // Starts the relay, if the cluster has one, and the node's process, and reports what fails.
 NODISCARD enum cli_exit dev_ask_start(struct cli *cli, const struct dev_cluster *cluster,
                                       const struct dev_node *node);
+// Reports it, and returns true, if the node has exited because its data needs `lightconed migrate`.
+bool dev_ask_report_unmigrated(struct cli *cli, const struct dev_cluster *cluster,
+                               const struct dev_node *node);
 // A row a node: processes, addresses, leaders; then the distances. Asks the nodes that run.
 void dev_ask_print(struct cli *cli, const struct dev_cluster *cluster);
 

@@ -7,9 +7,6 @@
 #include "api/toolkit/session/call.h"
 #include "api/toolkit/session/lifetime.h"
 #include "api/toolkit/session/operation.h"
-#include "dataplane/base/cluster_version.h"
-
-#include <string.h>
 
 static const struct args_option options[] = {
     POLICY_OPTIONS,
@@ -50,19 +47,6 @@ static const struct args_option options[] = {
              "with --homes or --replace: end change feeds"},
 };
 
-// A node of a former release passes over the fields that it does not know.
-static bool is_as_asked(const Lightcone__V1__KeyspaceAlterRequest *request,
-                        const Lightcone__V1__Keyspace *now) {
-    const Lightcone__V1__Policy *policy = request->policy;
-    const bool is_new =
-        policy != NULL && (policy->read_regions[0] != '\0' || policy->max_read_age_ms != 0);
-    return request->homes[0] == '\0' && request->heir[0] == '\0' && now != NULL &&
-           now->policy != NULL && (!is_new || policy_includes(now->policy, policy)) &&
-           (request->retention_ms == 0 || now->retention_ms != 0) &&
-           (request->ttl_ms == 0 || now->ttl_ms != 0) &&
-           (request->name[0] == '\0' || strcmp(request->name, now->name) == 0);
-}
-
 static void report(struct cli *cli, const Lightcone__V1__Keyspace *now) {
     char text[TEXT_SIZE];
     if (cli->format == CLI_JSON) {
@@ -87,10 +71,6 @@ static enum cli_exit alter(struct cli *cli, const Lightcone__V1__KeyspaceAlterRe
     if (response->n_homes > 0) {
         return homes_report(cli, response->homes, response->n_homes, response->warnings,
                             response->n_warnings);
-    }
-    if (!is_as_asked(request, response->keyspace)) {
-        return cli_fail_text(cli, STATUS_NOT_SUPPORTED, "the node is running an older release",
-                             NULL);
     }
     const enum cli_exit exit =
         policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
@@ -137,18 +117,6 @@ static enum cli_exit run(struct cli *cli) {
     request.no_ttl = ttl.kind == LIFETIME_UNTIL;
     request.retention_ms = args_number(&cli->args, "retention") / 1000;
     request.keep_all = args_has(&cli->args, "retention") && request.retention_ms == 0;
-    if (request.options != NULL) {
-        const enum cli_exit exit = session_connect(cli, NULL);
-        if (exit != CLI_OK) { return exit; }
-        if (cli->session->cluster_version < CLUSTER_VERSION_LIMITS) {
-            return cli_fail_text(cli, STATUS_FAILED_PRECONDITION, KEYSPACE_OPTIONS_TOO_NEW, NULL);
-        }
-        if (args_has(&cli->args, "compaction") &&
-            cli->session->cluster_version < CLUSTER_VERSION_MANUAL_COMPACTION) {
-            return cli_fail_text(cli, STATUS_FAILED_PRECONDITION, KEYSPACE_COMPACTION_TOO_NEW,
-                                 NULL);
-        }
-    }
     return alter(cli, &request);
 }
 

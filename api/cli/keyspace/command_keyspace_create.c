@@ -10,7 +10,6 @@
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
 #include "api/toolkit/session/lifetime.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/shard/shard_text.h"
@@ -182,43 +181,6 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
     cli_print_json(cli, object);
 }
 
-// A node of a former release would ignore these fields, and create the keyspace anyway.
-static enum status check_version(const struct session *session,
-                                 const Lightcone__V1__KeyspaceCreateRequest *request,
-                                 struct err *err) {
-    if (request->everywhere && session->cluster_version < CLUSTER_VERSION_HOMES) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "--everywhere requires cluster version 11: run `lightcone cluster upgrade`");
-    }
-    if ((request->strict || request->etcd) && session->cluster_version < CLUSTER_VERSION_STRICT) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "--%s requires cluster version 12: run `lightcone cluster upgrade`",
-                       request->etcd ? "etcd" : "strict");
-    }
-    if (request->options != NULL && session->cluster_version < CLUSTER_VERSION_LIMITS) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, KEYSPACE_OPTIONS_TOO_NEW);
-    }
-    if (request->options != NULL && request->options->manual_compaction &&
-        session->cluster_version < CLUSTER_VERSION_MANUAL_COMPACTION) {
-        return err_set(err, STATUS_FAILED_PRECONDITION, KEYSPACE_COMPACTION_TOO_NEW);
-    }
-    if (request->ttl_ms == 0 || session->cluster_version >= CLUSTER_VERSION_10) {
-        return STATUS_OK;
-    }
-    return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "--ttl requires cluster version 10: run `lightcone cluster upgrade`");
-}
-
-static enum cli_exit follow_policy(struct cli *cli, const Lightcone__V1__Policy *policy,
-                                   const Lightcone__V1__KeyspaceCreateResponse *response) {
-    if (!policy_includes(response->keyspace->policy, policy)) {
-        return cli_fail_text(cli, STATUS_NOT_SUPPORTED,
-                             "created without the policy: the node is running an older release",
-                             "lightcone keyspace alter");
-    }
-    return policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
-}
-
 static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t ttl_ms) {
     enum cli_exit exit = session_connect(cli, NULL);
     if (exit != CLI_OK) { return exit; }
@@ -239,18 +201,15 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
     request.no_strict = args_flag(&cli->args, "no-strict");
     request.etcd = args_flag(&cli->args, "etcd");
     request.everywhere = args_flag(&cli->args, "everywhere");
-    // The mode is permanent, so it must not depend on whether the node has been upgraded yet.
-    request.strict |= !request.no_strict && !request.etcd && !request.everywhere &&
-                      cli->session->cluster_version >= CLUSTER_VERSION_STRICT;
+    // The mode is permanent, so it must not depend on the default of the node's release.
+    request.strict |= !request.no_strict && !request.etcd && !request.everywhere;
     if (args_has(&cli->args, "homes")) { request.homes = (char *)args_text(&cli->args, "homes"); }
     Lightcone__V1__Policy policy;
     request.policy = policy_from_options(cli, &policy);
     Lightcone__V1__KeyspaceOptions options;
     request.options = keyspace_options_parse(cli, &options);
     const Lightcone__V1__KeyspaceCreateResponse *response =
-        check_version(cli->session, &request, &err) == STATUS_OK
-            ? CALL(cli->session, KeyspaceCreate, &request, &err)
-            : NULL;
+        CALL(cli->session, KeyspaceCreate, &request, &err);
     if (response == NULL) {
         exit = cli_fail_err(cli, &err,
                             err.status == STATUS_ALREADY_EXISTS ? "lightcone keyspace list" : NULL);
@@ -258,7 +217,7 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
         exit = homes_report(cli, response->homes, response->n_homes, response->warnings,
                             response->n_warnings);
     } else {
-        exit = follow_policy(cli, request.policy, response);
+        exit = policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
         if (exit != CLI_OK) { cli_warn(cli, "keyspace %s was created", request.name); }
         if (exit == CLI_OK) { report(cli, response->keyspace, cuts, request.policy != NULL); }
     }

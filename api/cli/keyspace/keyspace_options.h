@@ -28,11 +28,6 @@
              "it; auto discards it after the retention period"}
 // clang-format on
 
-#define KEYSPACE_OPTIONS_TOO_NEW \
-    "provenance and limits require cluster version 12: run `lightcone cluster upgrade`"
-#define KEYSPACE_COMPACTION_TOO_NEW \
-    "--compaction requires cluster version 13: run `lightcone cluster upgrade`"
-
 enum { KEYSPACE_OPTIONS_TEXT_SIZE = 192 };
 
 // Reports a usage error if --provenance or --compaction has an unknown value.
@@ -89,8 +84,6 @@ void keyspace_options_print(struct cli *cli, const char *label,
 
 // Fills and returns `out`, or returns NULL if no option sets a field.
 Lightcone__V1__Policy *policy_from_options(const struct cli *cli, Lightcone__V1__Policy *out);
-// Tells whether `actual` has every field that `wanted` sets. Either may be NULL.
-bool policy_includes(const Lightcone__V1__Policy *actual, const Lightcone__V1__Policy *wanted);
 // Prints the node's warnings and then, with --wait, waits until the shards meet the policy.
 enum cli_exit policy_follow(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
                             char *const *warnings, size_t warning_count);

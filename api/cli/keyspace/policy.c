@@ -31,20 +31,6 @@ Lightcone__V1__Policy *policy_from_options(const struct cli *cli, Lightcone__V1_
     return out->voters != 0 || survive || regions || leaders || readers || age ? out : NULL;
 }
 
-static bool matches(const char *actual, const char *wanted) {
-    return wanted[0] == '\0' || strcmp(actual, wanted) == 0;
-}
-
-bool policy_includes(const Lightcone__V1__Policy *actual, const Lightcone__V1__Policy *wanted) {
-    if (wanted == NULL) { return true; }
-    return actual != NULL && (wanted->voters == 0 || actual->voters == wanted->voters) &&
-           matches(actual->survive, wanted->survive) && matches(actual->regions, wanted->regions) &&
-           matches(actual->leaders, wanted->leaders) &&
-           matches(actual->read_regions[0] != '\0' ? actual->read_regions : "none",
-                   wanted->read_regions) &&
-           (wanted->max_read_age_ms == 0 || actual->max_read_age_ms == wanted->max_read_age_ms);
-}
-
 enum cli_exit policy_follow(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
                             char *const *warnings, size_t warning_count) {
     for (size_t i = 0; i < warning_count; i++) {

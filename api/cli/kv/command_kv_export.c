@@ -11,7 +11,6 @@
 #include "api/toolkit/session/lifetime.h"
 #include "api/toolkit/session/range.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/shard/shard_keyspace.h"
 
 #include <errno.h>
@@ -140,22 +139,14 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
     export.marks_permanent = may_have_default_ttl(cli->session);
     writer_init(&export.writer, file, format);
     progress_init(&export.progress, cli, "rows");
-    struct range_walk walk = {.one_snapshot = cli->session->cluster_version >= CLUSTER_VERSION_3,
+    struct range_walk walk = {.one_snapshot = !rescues,
                               .read = {at != 0 ? LC_AT : LC_STRONG, .at = at},
                               .page_rows = PAGE_ROWS,
                               .row = write_row,
                               .ctx = &export};
     struct rescue rescue = {write_plain_row, .ctx = &export};
     if (rescues) {
-        walk.one_snapshot = false;
         cli_warn(cli, "this is not a consistent snapshot: commits may be missing or partial");
-    }
-    if (cli->session->cluster_version < CLUSTER_VERSION_5) {
-        cli_warn(
-            cli,
-            "until you run `lightcone cluster upgrade`, counters, sets and registers are exported "
-            "as plain values%s",
-            walk.one_snapshot || at != 0 ? "" : ", and a consistent snapshot requires --at");
     }
     exit = rescues ? rescue_walk(cli, cli->session, range, &rescue)
                    : range_walk(cli, cli->session, range, &walk);

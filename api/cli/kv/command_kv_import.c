@@ -176,8 +176,7 @@ static enum status put_rows(struct import *self, struct rows_row row, struct pro
                                          (enum lc_merge_type)row.type,
                                          .repeats = repeats,
                                          .lifetime = note_end(self, &row),
-                                         .deadline =
-                                             self->expiry.lacks_deadlines ? 0 : row.expires_at};
+                                         .deadline = row.expires_at};
         if (!pipeline_put(self->pipeline, &put)) { return STATUS_OK; }
         const uint64_t permille =
             self->file.size == 0 ? 0 : rows->lines.input.bytes_read * 1000 / self->file.size;
@@ -210,14 +209,6 @@ static void report_warnings(struct cli *cli, const struct import *self, json_t *
                     "the input has more keys than --duplicate-window, so some duplicates may be "
                     "neither counted nor reported; the last row for each key wins",
                     list);
-    }
-    if (self->stats.late_rows > 0) {
-        buf_reset(&text);
-        text_addf(&text,
-                  "rows that expired in flight and deleted their keys: %" PRIu64
-                  "; skipping them requires cluster version 11",
-                  self->stats.late_rows);
-        add_warning(cli, text_string(&text), list);
     }
     buf_deinit(&text);
 }

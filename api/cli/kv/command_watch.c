@@ -21,7 +21,6 @@ struct watching {
     uint64_t until;
     uint64_t resolved;  // all up to here is printed
     bool from_oldest;
-    bool lacks_expirations;  // they are wanted, but the cluster does not deliver them
 };
 
 static void print_json(struct cli *cli, json_t *object) {
@@ -115,21 +114,10 @@ static enum cli_exit take(struct watching *self, const struct lc_watch *watch,
         if (self->cli->session->home != NULL) {
             cli_json_string(object, "home", self->cli->session->home);
         }
-        if (self->lacks_expirations) { json_object_set_new(object, "expirations", json_false()); }
         print_json(cli, object);
     }
     (void)fflush(cli->out);
     return cli_written(cli);
-}
-
-static void check_expirations(struct watching *self, const struct lc_watch *watch) {
-    const bool warned = self->lacks_expirations;
-    self->lacks_expirations = !lc_watch_has_expirations(watch);
-    if (self->lacks_expirations && !warned) {
-        cli_warn(self->cli,
-                 "expired keys are not reported below cluster version 11: upgrade all nodes "
-                 "and run `lightcone cluster upgrade`");
-    }
 }
 
 static enum cli_exit follow(struct watching *self) {
@@ -153,7 +141,6 @@ static enum cli_exit follow(struct watching *self) {
         } else if (st != STATUS_OK) {
             exit = cli_fail_err(self->cli, &err, NULL);
         } else if (changes.resolved > self->resolved) {
-            if (expirations) { check_expirations(self, watch); }
             exit = take(self, watch, &changes);
             outage.status = STATUS_OK;
         }

@@ -6,7 +6,6 @@
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/range.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/codec/codec.h"
 
 bool elements_next(struct slice *rest, struct slice *out) {
@@ -69,8 +68,7 @@ enum status elements_check(const struct elements_read *read, struct slice key,
                            const struct lc_row *row, struct err *err) {
     if (!row->found) { return STATUS_OK; }
     bool is_set = is_encoded_set(row->value) && !elements_has_key(read->other_types, key);
-    const bool has_type = read->session->cluster_version >= CLUSTER_VERSION_TYPED_VALUES;
-    const enum status st = is_set && has_type ? check_type(read, key, &is_set, err) : STATUS_OK;
+    const enum status st = is_set ? check_type(read, key, &is_set, err) : STATUS_OK;
     if (st != STATUS_OK || is_set) { return st; }
     return err_set(err, STATUS_CONDITION_FAILED, "the key's value is not a set");
 }

@@ -205,11 +205,10 @@ static enum cli_exit commit(struct cli *cli, const struct write *write, const ui
     if (exit == CLI_OK) { exit = check_permanent(cli, write); }
     if (exit != CLI_OK) { return exit; }
     session_txn_text(txn, txn_text);
-    struct lc_mutation mutation = write->mutation;
     struct lc_commit body = {
         .keyspace = cli->session->keyspace,
         .txn = txn,
-        .mutations = &mutation,
+        .mutations = &write->mutation,
         .mutation_count = 1,
         .conditions = &write->condition,
         .condition_count = write->conditional ? 1 : 0,
@@ -218,14 +217,6 @@ static enum cli_exit commit(struct cli *cli, const struct write *write, const ui
     const char *note = args_text(&cli->args, "note");
     enum status st =
         lc_commit_noted_wait(cli->session->client, &body, note, cli->timeout_ms, &reply);
-    // An older cluster takes only a merge, and an id that was first used there stands for one.
-    if (st == STATUS_INVALID_ARGUMENT && reply.result.outcome == LC_ABORTED &&
-        mutation.kind == LC_INCREMENT && write->ttl.kind != LIFETIME_FOR &&
-        cli->session->home == NULL) {
-        mutation.kind = LC_MERGE;
-        lc_reply_free(&reply);
-        st = lc_commit_noted_wait(cli->session->client, &body, note, cli->timeout_ms, &reply);
-    }
     if (st == STATUS_OK) {
         report(cli, cli->session, write, &reply.result);
     } else if (reply.result.outcome == LC_UNKNOWN) {

@@ -91,11 +91,6 @@ static enum cli_exit alter(struct cli *cli, Lightcone__V1__TopicAlterRequest *re
     request->name = cli->args.operands[1];
     const Lightcone__V1__TopicAlterResponse *response = ASK(cli, TopicAlter, request, NULL);
     if (response == NULL) { return cli->failure; }
-    if (request->deliveries_max != 0 && response->topic->id == 0) {
-        return cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
-                             "--deliveries-max was not applied: the node runs an older release",
-                             NULL);
-    }
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_of(response, "topic"));
     } else {

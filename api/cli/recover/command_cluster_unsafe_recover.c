@@ -193,4 +193,5 @@ const struct cli_command commands_cluster_recover = {
                 "    --reason fire\n",
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
+    .any_cluster_version = true,
 };

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A node of release 0.3 sends no ranges, and neither does any node once a recovery has finished.
+// A node sends no ranges once a recovery has finished.
 #include "api/cli/recover/recover.h"
 #include "api/toolkit/session/columns.h"
 #include "dataplane/base/mem.h"

@@ -89,11 +89,7 @@ enum cli_exit rescue_walk(struct cli *cli, const struct session *session, const 
         struct err err;
         const Lightcone__V1__NodeRescueResponse *page =
             CALL(session, NodeRescue, &request, &err, .direct = true);
-        if (page == NULL) {  // a node of release 0.3 lacks the call
-            return err.status == STATUS_NOT_SUPPORTED
-                       ? read_elsewhere(&self, slice_of(request.start), slice_of(request.end))
-                       : session_try_failed(cli, &err);
-        }
+        if (page == NULL) { return session_try_failed(cli, &err); }
         more = page->resume.len > 0;
         exit = page->held ? take_page(&self, page)
                           : read_elsewhere(&self, slice_of(request.start),

@@ -91,11 +91,6 @@ static enum cli_exit shard_history_run(struct cli *cli,
         return cli_fail_err(cli, &err,
                             err.status == STATUS_NOT_FOUND ? "lightcone keyspace list" : NULL);
     }
-    if (response->history == NULL) {
-        return cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
-                             "this node's release keeps no load history: upgrade the cluster",
-                             NULL);
-    }
     show_history(cli, response->history);
     return CLI_OK;
 }

@@ -42,9 +42,10 @@ struct cli_command {
     bool takes_data;  // operands are KEYSPACE, KEY, then values: they may begin with a dash
     struct args_table options;
     enum cli_exit (*run)(struct cli *cli);
-    bool takes_command;       // operands are KEYSPACE, KEY, then a command line
-    bool runs_until_stopped;  // so its JSON warnings cannot wait for its end
-    bool uses_data;           // reads, writes or deletes keys or messages
+    bool takes_command;        // operands are KEYSPACE, KEY, then a command line
+    bool runs_until_stopped;   // so its JSON warnings cannot wait for its end
+    bool uses_data;            // reads, writes or deletes keys or messages
+    bool any_cluster_version;  // also runs below CLUSTER_VERSION_MIN, to repair or diagnose that
 };
 
 struct cli {

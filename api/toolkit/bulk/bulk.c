@@ -4,7 +4,6 @@
 #include "api/toolkit/base/progress.h"
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 
@@ -41,9 +40,7 @@ enum status bulk_create(const struct cli *cli, const struct session *session,
         }
     }
     struct slice *cuts = admin_json_split_keys(map, session->keyspace, &options.cut_count);
-    if (options.guards && session->cluster_version >= CLUSTER_VERSION_FENCE) {
-        lc_set_typed_reads(session->client);
-    }
+    if (options.guards) { lc_set_typed_reads(session->client); }
     options.look = look;
     options.cuts = cuts;
     options.client = session->client;

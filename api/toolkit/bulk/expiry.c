@@ -11,8 +11,7 @@ static bool is_in_doubt(const struct expiry *self, uint64_t expires_at) {
     if (expires_at <= self->timestamp) { return false; }
     // Deadlines catch what a stale time misses. Asking for every row could stall the import, since
     // the next row may expire during each request.
-    if (self->timestamp != 0 && !self->lacks_deadlines &&
-        progress_now_ns() - self->answered_ns < REFRESH_NS) {
+    if (self->timestamp != 0 && progress_now_ns() - self->answered_ns < REFRESH_NS) {
         return false;
     }
     const uint64_t elapsed_us = (progress_now_ns() - self->asked_ns) / 1000;
@@ -22,9 +21,7 @@ static bool is_in_doubt(const struct expiry *self, uint64_t expires_at) {
 
 // Uses a commit that writes nothing, because a read of an idle shard has an old timestamp.
 static enum status commit_nothing(struct expiry *self, struct slice key, struct err *err) {
-    const struct lc_condition always = {self->lacks_deadlines ? LC_TIMESTAMP_AT_MOST
-                                                              : LC_COMMIT_BEFORE,
-                                        key, .timestamp = HLC_MAX.v};
+    const struct lc_condition always = {LC_COMMIT_BEFORE, key, .timestamp = HLC_MAX.v};
     const struct lc_commit commit = {self->session->keyspace, .conditions = &always,
                                      .condition_count = 1};
     struct lc_reply reply;
@@ -40,9 +37,7 @@ static enum status read_time(struct expiry *self, struct slice key, struct err *
     while (st != STATUS_OK && reason_is_rate_limit(st, slice_from_string(err->message))) {
         st = commit_nothing(self, key, err);
     }
-    if (st != STATUS_INVALID_ARGUMENT && st != STATUS_FAILED_PRECONDITION) { return st; }
-    self->lacks_deadlines = true;
-    return commit_nothing(self, key, err);
+    return st;
 }
 
 enum status expiry_check(struct expiry *self, struct slice key, uint64_t expires_at,

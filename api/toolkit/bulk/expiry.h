@@ -11,7 +11,6 @@
 struct expiry {
     const struct session *session;
     uint32_t timeout_ms;
-    bool lacks_deadlines;  // read-only: the cluster is too old for LC_COMMIT_BEFORE
     // private
     uint64_t timestamp;  // of the last request; 0 = none yet
     uint64_t asked_ns;   // when that request began

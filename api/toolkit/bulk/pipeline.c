@@ -171,8 +171,6 @@ static void count_committed(struct pipeline *self, const struct batch *batch, ui
     guard_committed(&self->guard, batch, timestamp);
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct pipeline_row row = batch_row(batch, i);
-        self->stats.late_rows += row.lifetime.kind == LIFETIME_UNTIL && row.lifetime.amount != 0 &&
-                                 row.lifetime.amount <= timestamp;
         if (row.repeats && keyset_has(&self->skipped, row.key)) {
             self->stats.skipped_keys -= keyset_add(&self->rewritten, row.key);
         }

@@ -66,7 +66,6 @@ struct pipeline_stats {
     uint64_t retries;
     uint64_t skipped_rows;  // missed their deadline
     uint64_t skipped_keys;  // had only such rows
-    uint64_t late_rows;     // had no deadline, and committed after they expired
     bool failed;
 };
 

@@ -92,8 +92,8 @@ void call_each(const struct session *session, const struct call *call, struct ca
 struct call_reply *call_replies(const Lightcone__V1__NodeListResponse *list);
 
 // --- KeyspaceList and MapGet for callers that act on the absence of a keyspace.
-// Invariants: a response has the wanted keyspace, or comes from an up-to-date catalog. Nodes older
-//             than 0.4 do not check that. lookup_map also accepts that an ID is listed as deleted.
+// Invariants: a response has the wanted keyspace, or comes from an up-to-date catalog.
+//             lookup_map also accepts that an ID is listed as deleted.
 // Ownership:  as in call.h.
 // Thread:     any.
 // See:        tests/cluster/admin/stale_catalog_test.py

@@ -49,7 +49,7 @@ NODISCARD enum status retain_fence(const struct session *session,
                                    const Lightcone__V1__KeyspaceFenceRequest *request,
                                    Lightcone__V1__KeyspaceFenceResponse **out, struct err *err);
 // Makes every time up to now an error in the session's keyspace. FAILED_PRECONDITION: a pin or a
-// fence is in the way. NOT_SUPPORTED: a node runs an older release.
+// fence is in the way.
 NODISCARD enum status retain_floor(const struct session *session, struct err *err);
 
 json_t *retain_json(const Lightcone__V1__ShardRetainResponse *shard);

@@ -12,6 +12,7 @@
 #include "api/toolkit/session/home.h"
 #include "api/toolkit/session/quorum.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -94,6 +95,35 @@ enum cli_exit session_try_failed(struct cli *cli, const struct err *err) {
     return cli_fail_err(cli, err, hint);
 }
 
+// The CLI's only check of CLUSTER_VERSION_MIN.
+static enum cli_exit check_version(struct cli *cli,
+                                   const Lightcone__V1__ClusterStatusResponse *status) {
+    if (cli->command->any_cluster_version) { return CLI_OK; }
+    for (size_t i = 0; i < status->n_findings; i++) {
+        if (strcmp(status->findings[i]->check, "migration") == 0) {
+            return cli_fail_text(cli, STATUS_UNAVAILABLE, status->findings[i]->text,
+                                 "wait for the migration to finish: lightcone cluster status");
+        }
+    }
+    // A node that has yet to receive the catalog reports the version of an empty one.
+    const bool has_catalog = status->node_count > 0 || status->cluster_version > 1;
+    if (!has_catalog || status->cluster_version >= CLUSTER_VERSION_MIN) { return CLI_OK; }
+    return cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
+                         arena_format("the cluster is at version %" PRIu32
+                                      ", but this command needs version %d",
+                                      status->cluster_version, CLUSTER_VERSION_MIN),
+                         "lightcone cluster upgrade");
+}
+
+// For a patient session, which has connected without a probe.
+static enum cli_exit await_version(struct cli *cli, const struct session *session) {
+    ARENA_SCOPE;
+    struct err err;
+    const Lightcone__V1__ClusterStatusResponse *status =
+        CALL(session, ClusterStatus, NULL, &err, .retry_ms = UINT32_MAX);
+    return status != NULL ? check_version(cli, status) : cli_fail_err(cli, &err, NULL);
+}
+
 // lc_connect waits for nodes that may be on their way, up to the timeout. This call reports at once
 // that no node listens, or that the node has no cluster.
 static enum cli_exit probe(struct cli *cli, const struct session_options *options,
@@ -105,8 +135,9 @@ static enum cli_exit probe(struct cli *cli, const struct session_options *option
     const bool initialized = status->initialized != 0;
     *out_version = status->cluster_version;
     if (!options->keeps_node) { quorum_prefer(cli, status, options->keyspace); }
+    const enum cli_exit exit = check_version(cli, status);
     arena_release(mark, NULL);
-    if (initialized) { return CLI_OK; }
+    if (initialized) { return exit; }
     return cli_fail_text(cli, STATUS_FAILED_PRECONDITION, "the node has not joined a cluster yet",
                          "lightcone cluster init, once the nodes are up");
 }
@@ -174,8 +205,12 @@ enum cli_exit session_open(struct cli *cli, const struct session_options *option
         cli_warn(cli, "no response from %s%s, retrying: %s", addresses->items[0],
                  addresses->count > 1 ? " and others" : "", err.message);
     }
-    if (options->keyspace != NULL && resolve(&session, options, &err) != STATUS_OK) {
+    if (options->patient) { exit = await_version(cli, &session); }
+    if (exit == CLI_OK && options->keyspace != NULL &&
+        resolve(&session, options, &err) != STATUS_OK) {
         exit = keyspace_failed(cli, &session, options->keyspace, &err);
+    }
+    if (exit != CLI_OK) {
         session_close(&session);
         return exit;
     }
@@ -192,14 +227,18 @@ void session_close(struct session *self) {
 enum cli_exit session_locate(struct cli *cli) {
     if (cli->session->addresses != NULL) { return CLI_OK; }
     const enum cli_exit exit = take_addresses(cli);
-    if (exit != CLI_OK || cli->session->addresses->count == 1) { return exit; }
+    if (exit != CLI_OK) { return exit; }
+    // A service outlasts a migration: it checks the version when its patient session connects.
+    const bool checks = !cli->command->any_cluster_version && !cli->command->runs_until_stopped;
+    if (!checks && cli->session->addresses->count == 1) { return CLI_OK; }
     ARENA_SCOPE;
     // If this fails, the command's own call reports why.
     const Lightcone__V1__ClusterStatusResponse *status =
         CALL(cli->session, ClusterStatus, NULL, NULL, .direct = true,
              .timeout_ms = (uint32_t)min_u64(cli->timeout_ms, LOCATE_TIMEOUT_MS));
-    if (status != NULL) { quorum_prefer(cli, status, NULL); }
-    return CLI_OK;
+    if (status == NULL) { return CLI_OK; }
+    if (cli->session->addresses->count > 1) { quorum_prefer(cli, status, NULL); }
+    return checks ? check_version(cli, status) : CLI_OK;
 }
 
 enum cli_exit session_connect(struct cli *cli, const struct session_options *options) {

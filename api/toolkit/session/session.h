@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // session.h - from the command line to liblightcone and back: addresses, connections, results and
 // errors as text and JSON.
-// Invariants: whatever returns an exit code other than CLI_OK has reported why.
+// Invariants: whatever returns an exit code other than CLI_OK has reported why. Locating or opening
+//             a session fails below CLUSTER_VERSION_MIN, unless the command allows any version.
 // Ownership:  the dispatcher owns cli->session. Whoever opens another session closes it.
 // Thread:     one; callbacks of requests run on the client's thread.
 // See:        api/client/lightcone.h; api/toolkit/session/README.md

@@ -110,4 +110,5 @@ const struct cli_command commands_debug_bundle = {
     .operand_max = REPORT_FILES_MAX,
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
+    .any_cluster_version = true,
 };

@@ -125,4 +125,5 @@ const struct cli_command commands_logs_merge = {
     .operand_min = 1,
     .operand_max = LOGS_MAX,
     .run = run,
+    .any_cluster_version = true,
 };

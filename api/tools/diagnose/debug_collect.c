@@ -111,7 +111,6 @@ static bool is_unresponsive(enum status st) {
 }
 
 const char *debug_collect_reason(enum status st) {
-    if (st == STATUS_NOT_SUPPORTED) { return "the node runs an older release"; }
     if (st == STATUS_FAILED_PRECONDITION) { return "the node has not joined a cluster"; }
     return is_unresponsive(st) ? "no response" : status_text(st);
 }
@@ -137,8 +136,7 @@ static void ask_node(void *nodes, size_t index) {
 // --- Members
 
 static void add_failure(struct bundle *bundle, const char *name, const struct err *err) {
-    bundle_add_missing(bundle, name, debug_collect_reason(err->status),
-                       err->status != STATUS_NOT_SUPPORTED ? err->message : NULL);
+    bundle_add_missing(bundle, name, debug_collect_reason(err->status), err->message);
 }
 
 static void take_result(struct bundle *bundle, const char *directory, const struct query *query,

@@ -38,12 +38,8 @@ static enum status download(struct node_log *self, const struct node_target *nod
     do {
         const Lightcone__V1__NodeLogResponse *page =
             node_target_call(node, CALL_OF(NodeLog, &request, err));
-        enum status st = err->status;
-        if (st == STATUS_NOT_SUPPORTED) {
-            return err_set(err, st, "the node runs an older release, which retains no log");
-        }
-        if (page == NULL) { return st; }
-        st = add_page(self, page, err);
+        if (page == NULL) { return err->status; }
+        const enum status st = add_page(self, page, err);
         request.cursor = page->next_cursor;
         arena_release(mark, NULL);
         if (st != STATUS_OK) { return st; }

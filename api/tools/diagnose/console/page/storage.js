@@ -8,7 +8,7 @@ import { panel } from './panel.js';
 
 const KEYSPACES_SHOWN = 100;
 
-// An older node reports no space.
+// A node reports no space until it has measured it.
 function spaceOf(node) {
   const shown = detailsOf(node)?.fresh;
   return shown && shown.disk_free_bytes + shown.disk_reserve_bytes > 0 ? shown : null;
