@@ -6,7 +6,7 @@ const EVERY_MS = { about: 60000, status: 2000, nodes: 4000, clocks: 4000, worst:
 // These cost the cluster the more, the more shards it has: counting effects is a read at each shard.
 const EVERY_MS_A_SHARD = { keyspaces: 3, shards: 3, outbox: 20 };
 const REFUSED_EVERY_MS = 30000; // each refusal goes into the audit log
-const PATIENCE_MS = 10000;
+const TIMEOUT_MS = 10000;
 // A browser has six connections to a server. The status keeps one, so that silent nodes cannot hold the verdict up.
 const LANES = { status: 1, lists: 3, details: 2 };
 
@@ -34,8 +34,8 @@ class Feed {
 
   get age() { return Date.now() - this.at; }
   get refused() { return ['PERMISSION_DENIED', 'UNAUTHENTICATED'].includes(this.error?.status); }
-  get stale() { return this.data !== null && (this.error !== null || this.age > 2 * this.pause + PATIENCE_MS); }
-  // The data, unless they are too old to judge by.
+  get stale() { return this.data !== null && (this.error !== null || this.age > 2 * this.pause + TIMEOUT_MS); }
+  // The data, unless they are too old to rely on.
   get fresh() { return this.stale ? null : this.data; }
 
   // Lets a source that was never asked pass the others that wait.

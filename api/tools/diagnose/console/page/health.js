@@ -11,7 +11,7 @@ const HISTORY = 60;
 const TITLES = { bad: 'Shards are unavailable', warn: 'Needs attention', unknown: 'Status incomplete' };
 const LEVELS = { critical: 'bad', warning: 'warn', notice: 'note' };
 const OUT_OF_SERVICE = ['drained', 'leaving', 'dead', 'lost'];
-const JUDGED = { nodes: 'nodes', clocks: 'clocks', worst: 'shards' };
+const CHECKED = { nodes: 'nodes', clocks: 'clocks', worst: 'shards' };
 
 const finding = (level, text, command) => ({ level, text, command });
 const sentence = text => text[0].toUpperCase() + text.slice(1);
@@ -29,7 +29,7 @@ function* findings(status) {
   for (const id of silentNodes(feed('clocks').fresh).filter(it => !status.away.includes(it))) {
     yield finding('unknown', `Node ${id} is not responding to this console`, 'node list');
   }
-  for (const [name, what] of Object.entries(JUDGED)) {
+  for (const [name, what] of Object.entries(CHECKED)) {
     if (feed(name).error || feed(name).stale) yield finding('unknown', `The state of the ${what} is unknown`);
   }
   for (const topic of feed('outbox').fresh?.topics ?? []) {
@@ -41,10 +41,10 @@ function* findings(status) {
 
 function verdict() {
   const source = feed('status');
-  const judged = Object.keys(JUDGED).map(feed);
+  const checked = Object.keys(CHECKED).map(feed);
   const only = (level, title, ...texts) => ({ level, title, list: texts.filter(Boolean).map(text => finding('note', text)) });
   const last = source.data && `The data below is at least ${span(source.age)} old.`;
-  const refused = [source, ...judged].find(it => it.refused);
+  const refused = [source, ...checked].find(it => it.refused);
   if (source.error?.status === 'NO_CONSOLE') {
     return only('unknown', 'The console has stopped', 'Run `lightcone console` again and open the URL it prints.', last);
   }
@@ -61,7 +61,7 @@ function verdict() {
   const list = [...findings(source.data)].sort((a, b) => levels.indexOf(a.level) - levels.indexOf(b.level));
   if (source.data.findings.some(it => it.check === 'isolation')) return { level: 'bad', title: 'This node is isolated', list };
   if (list[0]?.level in TITLES) return { level: list[0].level, title: TITLES[list[0].level], list };
-  if (judged.some(it => !it.data)) return only('unknown', 'Loading…');
+  if (checked.some(it => !it.data)) return only('unknown', 'Loading…');
   return { level: 'good', title: 'Healthy', list: [finding('note', 'All nodes are up, clocks are in sync, and every shard has a quorum.'), ...list] };
 }
 
