@@ -50,10 +50,11 @@ static void add_word(struct buf *out, const struct outline_word *word) {
     }
 }
 
-static void add_global(struct buf *out, const struct args_option *option) {
+static void add_global(const struct command_table *commands, struct buf *out,
+                       const struct args_option *option) {
     text_add_string(out, "complete -c lightcone -n 'true");
-    for (size_t i = 0; commands_all[i] != NULL; i++) {
-        const struct cli_command *command = commands_all[i];
+    for (size_t i = 0; commands->all[i] != NULL; i++) {
+        const struct cli_command *command = commands->all[i];
         if (!outline_hides(command, option)) { continue; }
         text_addf(out, "; and not __lightcone_at lightcone %s %s", command->noun,
                   command->verb == NULL ? "" : command->verb);
@@ -62,11 +63,11 @@ static void add_global(struct buf *out, const struct args_option *option) {
     add_option(out, option);
 }
 
-static void add_script(struct buf *out) {
+static void add_script(const struct command_table *commands, struct buf *out) {
     text_add_string(out, "# fish completion for lightcone\n"
                          "function __lightcone_at\n"
                          "    set -l places");
-    outline_walk(out, add_place);
+    outline_walk(commands, out, add_place);
     text_add_string(out, "\n"
                          "    set -l place lightcone\n"
                          "    set -l previous ''\n"
@@ -74,7 +75,7 @@ static void add_script(struct buf *out) {
                          "        if test \"$word\" != help\n"
                          "            and contains -- \"$place $word\" $places\n"
                          "            and not contains -- $previous ");
-    outline_add_valued_globals(out, " ");
+    outline_add_valued_globals(commands, out, " ");
     text_add_string(out, "\n"
                          "            set place \"$place $word\"\n"
                          "        end\n"
@@ -83,10 +84,10 @@ static void add_script(struct buf *out) {
                          "    test \"$place\" = \"$argv\"\n"
                          "end\n"
                          "complete -c lightcone -f\n");
-    for (uint32_t i = 0; i < commands_globals.count; i++) {
-        add_global(out, &commands_globals.options[i]);
+    for (uint32_t i = 0; i < commands->globals->count; i++) {
+        add_global(commands, out, &commands->globals->options[i]);
     }
-    outline_walk(out, add_word);
+    outline_walk(commands, out, add_word);
 }
 
 static enum cli_exit run(struct cli *cli) {

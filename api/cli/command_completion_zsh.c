@@ -47,22 +47,23 @@ static void add_command(struct buf *out, const struct outline_word *word) {
         add_option(out, &command->options.options[i]);
     }
     text_add_string(out, outline_names_file(command->operands) ? " '*:file:_files')" : " '*: :')");
-    for (uint32_t i = 0; i < commands_globals.count; i++) {
-        if (!outline_hides(command, &commands_globals.options[i])) { continue; }
-        text_addf(out, "; globals=(${globals:#--%s[=\\[]*})", commands_globals.options[i].name);
+    for (uint32_t i = 0; i < word->commands->globals->count; i++) {
+        if (!outline_hides(command, &word->commands->globals->options[i])) { continue; }
+        text_addf(out, "; globals=(${globals:#--%s[=\\[]*})",
+                  word->commands->globals->options[i].name);
     }
     text_add_string(out, " ;;\n");
 }
 
-static void add_script(struct buf *out) {
+static void add_script(const struct command_table *commands, struct buf *out) {
     text_add_string(out, "#compdef lightcone\n"
                          "_lightcone() {\n"
                          "    local -A summaries=(\n");
-    outline_walk(out, add_word);
+    outline_walk(commands, out, add_word);
     text_add_string(out, "    )\n"
                          "    local -a specs lightcone_next globals=(");
-    for (uint32_t i = 0; i < commands_globals.count; i++) {
-        add_option(out, &commands_globals.options[i]);
+    for (uint32_t i = 0; i < commands->globals->count; i++) {
+        add_option(out, &commands->globals->options[i]);
     }
     text_add_string(out, ")\n"
                          "    local place=lightcone longer i last=1\n"
@@ -70,7 +71,7 @@ static void add_script(struct buf *out) {
                          "        longer=\"$place $words[i]\"\n"
                          "        case $words[i] in\n"
                          "        ");
-    outline_add_valued_globals(out, "|");
+    outline_add_valued_globals(commands, out, "|");
     text_add_string(out, ") ((i++)) ;;\n"
                          "        help) ;;\n"
                          "        *) (( ${+summaries[$longer]} )) && place=$longer last=$i ;;\n"
@@ -79,7 +80,7 @@ static void add_script(struct buf *out) {
                          "    shift $((last - 1)) words\n"
                          "    ((CURRENT -= last - 1))\n"
                          "    case $place in\n");
-    outline_walk(out, add_command);
+    outline_walk(commands, out, add_command);
     text_add_string(out, "    *) for longer in ${(k)summaries}; do\n"
                          "           [[ ${longer% *} == $place ]] &&\n"
                          "               lightcone_next+=(\"${longer##* }:$summaries[$longer]\")\n"

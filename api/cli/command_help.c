@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // `help` and `version`: what needs no cluster and no options.
-#include "api/cli/commands.h"
-#include "api/cli/dispatch.h"
+#include "api/cli/command_table.h"
 #include "api/cli/help.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/release.h"
@@ -17,15 +16,17 @@ static enum cli_exit run_help(struct cli *cli) {
     if (cli->args.operand_count == 3) {
         (void)snprintf(both, sizeof(both), "%s %s", verb, args_operand(&cli->args, 2));
         verb = both;
-    } else if (commands_is_group(noun, verb)) {
+    } else if (command_table_is_group(cli->commands, noun, verb)) {
         verb = NULL;
     }
-    const struct cli_command *command = commands_find(noun, verb);
+    const struct cli_command *command = command_table_find(cli->commands, noun, verb);
     if (command != NULL) {
         help_command(cli, command);
         return CLI_OK;
     }
-    if (!commands_has_noun(noun) || verb != NULL) { return cli_no_such_command(cli, noun, verb); }
+    if (!command_table_has_noun(cli->commands, noun) || verb != NULL) {
+        return help_no_such_command(cli, noun, verb);
+    }
     help_noun(cli, noun, cli->out);
     return CLI_OK;
 }

@@ -86,36 +86,37 @@ static void add_command(struct buf *out, const struct cli_command *command) {
     text_add_string(out, ".EE");
 }
 
-static void add_noun_page(struct buf *out, const char *page, const struct commands_noun *noun) {
+static void add_noun_page(const struct command_table *commands, struct buf *out, const char *page,
+                          const struct command_noun *noun) {
     add_head(out, page, noun->summary);
     text_add_string(out, "\n.SH SYNOPSIS");
-    for (size_t i = 0; commands_all[i] != NULL; i++) {
-        if (strcmp(commands_all[i]->noun, noun->name) != 0) { continue; }
+    for (size_t i = 0; commands->all[i] != NULL; i++) {
+        if (strcmp(commands->all[i]->noun, noun->name) != 0) { continue; }
         text_add_string(out, "\n.br\n");
-        add_usage(out, commands_all[i]);
+        add_usage(out, commands->all[i]);
     }
     text_add_string(out, "\n.SH DESCRIPTION");
-    for (size_t i = 0; commands_all[i] != NULL; i++) {
-        if (strcmp(commands_all[i]->noun, noun->name) == 0) { add_command(out, commands_all[i]); }
+    for (size_t i = 0; commands->all[i] != NULL; i++) {
+        if (strcmp(commands->all[i]->noun, noun->name) == 0) { add_command(out, commands->all[i]); }
     }
     text_add_string(
         out,
         "\n.SH SEE ALSO\n.BR lightcone (1)\ndescribes the global options and the exit codes.\n");
 }
 
-static void add_overview(struct buf *out) {
+static void add_overview(const struct command_table *commands, struct buf *out) {
     add_head(out, "lightcone", "command-line client for Lightcone");
     text_add_string(out, "\n.SH SYNOPSIS\n\\fBlightcone\\fR NOUN VERB [OPTIONS] [OPERANDS]\n"
                          ".SH DESCRIPTION\n"
                          "Lightcone is a sharded transactional key-value database.\n"
                          "Each command group has its own page.");
-    for (const struct commands_noun *noun = commands_nouns; noun->name != NULL; noun++) {
+    for (const struct command_noun *noun = commands->nouns; noun->name != NULL; noun++) {
         add(out, "\n.TP\n\\fBlightcone\\-", noun->name);
         add(out, "\\fR(1)\n", noun->summary);
     }
     text_add_string(out, "\n.SH OPTIONS\nThese options apply to every command.\n"
                          "Durations and sizes accept units: 500ms, 1.5s, 1h30m, 7d, 64MiB, 10MB.");
-    add_options(out, &commands_globals);
+    add_options(out, commands->globals);
     text_add_string(out,
                     "\n.SH EXIT STATUS\n.TP\n0\nsuccess\n.TP\n1\nfailure\n.TP\n2\nusage error\n"
                     ".TP\n3\nunknown outcome; the message identifies the transaction to check\n"
@@ -124,18 +125,18 @@ static void add_overview(struct buf *out) {
 }
 
 // Writes the page of a noun, or with NULL the overview.
-static enum status write_page(const char *folder, const struct commands_noun *noun,
-                              struct err *err) {
+static enum status write_page(const struct command_table *commands, const char *folder,
+                              const struct command_noun *noun, struct err *err) {
     char page[COMMANDS_VERB_SIZE] = "lightcone";
     struct buf text;
     struct buf path;
     buf_init(&text, TEXT_BUF_MAX);
     buf_init(&path, TEXT_BUF_MAX);
     if (noun == NULL) {
-        add_overview(&text);
+        add_overview(commands, &text);
     } else {
         (void)snprintf(page, sizeof(page), "lightcone-%s", noun->name);
-        add_noun_page(&text, page, noun);
+        add_noun_page(commands, &text, page, noun);
     }
     text_add_string(&path, folder);
     text_addf(&path, "/%s.1", page);
@@ -154,10 +155,10 @@ static enum cli_exit run(struct cli *cli) {
     const char *folder = args_operand(&cli->args, 0);
     struct err err = {0};
     enum status st = mkdir(folder, 0777) == 0 || errno == EEXIST
-                         ? write_page(folder, NULL, &err)
+                         ? write_page(cli->commands, folder, NULL, &err)
                          : err_set(&err, STATUS_IO, "%.150s: %s", folder, strerror(errno));
-    for (size_t i = 0; st == STATUS_OK && commands_nouns[i].name != NULL; i++) {
-        st = write_page(folder, &commands_nouns[i], &err);
+    for (size_t i = 0; st == STATUS_OK && cli->commands->nouns[i].name != NULL; i++) {
+        st = write_page(cli->commands, folder, &cli->commands->nouns[i], &err);
     }
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
 }

@@ -227,7 +227,7 @@ static enum cli_exit run_data(struct shell *self, const struct statement *statem
 static enum cli_exit run_command(struct shell *self, const struct statement *statement) {
     struct cli *cli = self->cli;
     const char *noun = (const char *)statement->words[0].data;
-    if (!commands_has_noun(noun) || strcmp(noun, "shell") == 0) {
+    if (!command_table_has_noun(&commands_table, noun) || strcmp(noun, "shell") == 0) {
         char message[256];
         struct suggest suggest = {.typed = noun};
         statement_suggest(&suggest);
@@ -401,7 +401,9 @@ static void complete(void *ctx, struct line_editor *editor, struct slice line,
             before.word_count > at + 1 ? (const char *)before.words[at + 1].data : NULL;
         char next[COMMANDS_VERB_SIZE];
         for (size_t i = 0; commands_all[i] != NULL; i++) {
-            if (commands_next_word(i, noun, group, next)) { line_editor_candidate(editor, next); }
+            if (command_table_next_word(&commands_table, i, noun, group, next)) {
+                line_editor_candidate(editor, next);
+            }
         }
         if (strcmp(noun, "use") == 0 && group == NULL) { complete_keyspaces(self, editor); }
     }

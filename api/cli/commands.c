@@ -2,9 +2,6 @@
 // The order is the order of the help.
 #include "api/cli/commands.h"
 
-#include <stdio.h>
-#include <string.h>
-
 static const struct args_option global_options[COMMANDS_GLOBAL_COUNT] = {
     [COMMANDS_GLOBAL_ADDRESS] =
         {.name = "address",
@@ -55,7 +52,7 @@ static const struct args_option global_options[COMMANDS_GLOBAL_COUNT] = {
 
 const struct args_table commands_globals = {global_options, COMMANDS_GLOBAL_COUNT};
 
-const struct commands_noun commands_nouns[] = {
+const struct command_noun commands_nouns[] = {
     {"dev", "run a local development cluster"},
     {"cluster", "initialize, inspect, configure and upgrade a cluster"},
     {"node", "inspect, drain and decommission nodes"},
@@ -96,51 +93,4 @@ const struct commands_noun commands_nouns[] = {
 #define COMMANDS_ROW(name) &commands_##name,
 const struct cli_command *const commands_all[] = {COMMANDS(COMMANDS_ROW) NULL};
 
-static bool is_named(const struct cli_command *command, const char *noun, const char *verb) {
-    if (strcmp(command->noun, noun) != 0) { return false; }
-    if (command->verb == NULL || verb == NULL) { return command->verb == verb; }
-    return strcmp(command->verb, verb) == 0;
-}
-
-const struct cli_command *commands_find(const char *noun, const char *verb) {
-    for (size_t i = 0; noun != NULL && commands_all[i] != NULL; i++) {
-        if (is_named(commands_all[i], noun, verb)) { return commands_all[i]; }
-    }
-    return NULL;
-}
-
-bool commands_has_noun(const char *noun) {
-    for (size_t i = 0; commands_nouns[i].name != NULL; i++) {
-        if (strcmp(commands_nouns[i].name, noun) == 0) { return true; }
-    }
-    return false;
-}
-
-bool commands_stands_alone(const char *noun) {
-    return commands_find(noun, NULL) != NULL;
-}
-
-static struct slice word_behind(const struct cli_command *command, const char *noun,
-                                const char *group) {
-    const char *verb = command->verb;
-    if (verb == NULL || strcmp(command->noun, noun) != 0) { return SLICE_EMPTY; }
-    const struct slice first = slice_make(verb, strcspn(verb, " "));
-    if (group == NULL) { return first; }
-    const bool within = verb[first.size] == ' ' && slice_equal(first, slice_from_string(group));
-    return within ? slice_from_string(verb + first.size + 1) : SLICE_EMPTY;
-}
-
-bool commands_is_group(const char *noun, const char *word) {
-    for (size_t i = 0; word != NULL && commands_all[i] != NULL; i++) {
-        if (word_behind(commands_all[i], noun, word).size > 0) { return true; }
-    }
-    return false;
-}
-
-bool commands_next_word(size_t i, const char *noun, const char *group,
-                        char out[COMMANDS_VERB_SIZE]) {
-    const struct slice word = word_behind(commands_all[i], noun, group);
-    if (word.size == 0) { return false; }
-    (void)snprintf(out, COMMANDS_VERB_SIZE, "%.*s", (int)word.size, (const char *)word.data);
-    return i == 0 || !slice_equal(word, word_behind(commands_all[i - 1], noun, group));
-}
+const struct command_table commands_table = {commands_all, commands_nouns, &commands_globals};

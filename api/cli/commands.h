@@ -7,7 +7,7 @@
 // See:        api/cli/README.md "Adding a command"; tests/unit/api/cli/commands_test.c
 #pragma once
 
-#include "api/toolkit/base/cli.h"
+#include "api/cli/command_table.h"
 
 enum {
     COMMANDS_GLOBAL_ADDRESS,
@@ -26,26 +26,10 @@ extern const struct args_table commands_globals;
 // Terminated by NULL.
 extern const struct cli_command *const commands_all[];
 
-// What a noun is about, for the overview.
-struct commands_noun {
-    const char *name;
-    const char *summary;
-};
 // Terminated by a NULL name.
-extern const struct commands_noun commands_nouns[];
+extern const struct command_noun commands_nouns[];
 
-// NULL when there is none. noun and verb may be NULL.
-const struct cli_command *commands_find(const char *noun, const char *verb);
-bool commands_has_noun(const char *noun);
-// A verb may be two words, "topics list": the first names a group of commands.
-enum { COMMANDS_VERB_SIZE = 96 };
-bool commands_is_group(const char *noun, const char *word);
-// Puts the word of commands_all[i] that follows noun and group (NULL = the noun) into out. False
-// when it has none, or the command before has the same.
-bool commands_next_word(size_t i, const char *noun, const char *group,
-                        char out[COMMANDS_VERB_SIZE]);
-// Whether the noun is a whole command, without verbs.
-bool commands_stands_alone(const char *noun);
+extern const struct command_table commands_table;
 
 // One a file, in the order of the help.
 #define COMMANDS(X)          \

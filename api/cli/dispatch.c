@@ -73,11 +73,11 @@ static enum status split(struct split_line *line, int argc, char **argv, struct 
         ok = true;
     } else if (ok && at < argc) {
         line->noun = argv[at++];
-        if (!commands_stands_alone(line->noun)) {
+        if (!command_table_stands_alone(&commands_table, line->noun)) {
             ok = skip_globals(line, argc, argv, &at);
             line->verb = ok && at < argc ? argv[at++] : NULL;
         }
-        if (commands_is_group(line->noun, line->verb)) {
+        if (command_table_is_group(&commands_table, line->noun, line->verb)) {
             ok = skip_globals(line, argc, argv, &at);
             const char *second = ok && at < argc ? argv[at++] : NULL;
             if (second != NULL) {
@@ -207,23 +207,6 @@ static enum cli_exit run_command(struct cli *cli, struct split_line *line, struc
     return exit == CLI_OK ? run_in_session(cli) : exit;
 }
 
-enum cli_exit cli_no_such_command(struct cli *cli, const char *noun, const char *verb) {
-    const bool known = verb != NULL && commands_has_noun(noun);
-    struct suggest suggest = {.typed = known ? verb : noun};
-    for (size_t i = 0; !known && commands_nouns[i].name != NULL; i++) {
-        suggest_offer(&suggest, "", commands_nouns[i].name);
-    }
-    for (size_t i = 0; commands_all[i] != NULL; i++) {
-        const struct cli_command *command = commands_all[i];
-        char lead[COMMANDS_VERB_SIZE];
-        if (command->verb == NULL || (known && strcmp(command->noun, noun) != 0)) { continue; }
-        (void)snprintf(lead, sizeof(lead), "%s ", command->noun);
-        suggest_offer(&suggest, lead, command->verb);
-    }
-    return cli_usage(cli, "\"%.80s%s%.80s\": no such command%s", noun, verb == NULL ? "" : " ",
-                     verb == NULL ? "" : verb, suggest.text);
-}
-
 // A noun without a verb of its own: help, or a complaint with what there is.
 static enum cli_exit run_no_command(struct cli *cli, const struct split_line *line) {
     take_globals(cli);
@@ -232,9 +215,11 @@ static enum cli_exit run_no_command(struct cli *cli, const struct split_line *li
         help_overview(cli, asked ? cli->out : cli->err);
         return asked ? CLI_OK : CLI_USAGE;
     }
-    if (!commands_has_noun(line->noun)) { return cli_no_such_command(cli, line->noun, NULL); }
+    if (!command_table_has_noun(&commands_table, line->noun)) {
+        return help_no_such_command(cli, line->noun, NULL);
+    }
     bool no_verb = line->verb == NULL || strcmp(line->verb, "help") == 0;
-    if (!no_verb) { return cli_no_such_command(cli, line->noun, line->verb); }
+    if (!no_verb) { return help_no_such_command(cli, line->noun, line->verb); }
     asked = asked || line->verb != NULL;
     help_noun(cli, line->noun, asked ? cli->out : cli->err);
     return asked ? CLI_OK : CLI_USAGE;
@@ -244,6 +229,7 @@ enum cli_exit cli_run(struct cli *cli, int argc, char **argv) {
     ASSERT(argc > 0);
     struct split_line line;
     struct err err = {0};
+    cli->commands = &commands_table;
     cli->command = NULL;
     cli->future_option = NULL;
     args_init(&cli->args, commands_globals);
@@ -254,7 +240,7 @@ enum cli_exit cli_run(struct cli *cli, int argc, char **argv) {
     if (st != STATUS_OK) {
         (void)cli_usage(cli, "%s", err.message);
     } else {
-        cli->command = commands_find(line.noun, line.verb);
+        cli->command = command_table_find(&commands_table, line.noun, line.verb);
         exit = cli->command != NULL ? run_command(cli, &line, &err) : run_no_command(cli, &line);
     }
     args_deinit(&cli->args);

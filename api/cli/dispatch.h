@@ -10,5 +10,3 @@
 
 // Parses, runs, reports. argv[0] is the program.
 enum cli_exit cli_run(struct cli *cli, int argc, char **argv);
-// Reports a command that does not exist, with the nearest one; verb may be NULL. CLI_USAGE.
-enum cli_exit cli_no_such_command(struct cli *cli, const char *noun, const char *verb);

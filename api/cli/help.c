@@ -4,6 +4,7 @@
 #include "api/cli/help.h"
 
 #include "api/cli/outline.h"
+#include "api/toolkit/base/suggest.h"
 #include "api/toolkit/base/text.h"
 
 #include <string.h>
@@ -65,8 +66,8 @@ static void option_line(FILE *out, const struct args_option *option) {
 
 static void global_lines(const struct cli *cli, FILE *out) {
     title(cli, out, "Global options");
-    for (uint32_t i = 0; i < commands_globals.count; i++) {
-        option_line(out, &commands_globals.options[i]);
+    for (uint32_t i = 0; i < cli->commands->globals->count; i++) {
+        option_line(out, &cli->commands->globals->options[i]);
     }
 }
 
@@ -86,9 +87,9 @@ void help_overview(struct cli *cli, FILE *out) {
                 "usage: lightcone NOUN VERB [OPTIONS] [OPERANDS]\n",
                 out);
     title(cli, out, "Commands");
-    for (size_t i = 0; commands_nouns[i].name != NULL; i++) {
-        (void)fprintf(out, "  %s", commands_nouns[i].name);
-        wrapped(out, commands_nouns[i].summary, 2 + strlen(commands_nouns[i].name));
+    for (size_t i = 0; cli->commands->nouns[i].name != NULL; i++) {
+        (void)fprintf(out, "  %s", cli->commands->nouns[i].name);
+        wrapped(out, cli->commands->nouns[i].summary, 2 + strlen(cli->commands->nouns[i].name));
     }
     global_lines(cli, out);
     (void)fputs(
@@ -99,18 +100,20 @@ void help_overview(struct cli *cli, FILE *out) {
 }
 
 void help_noun(struct cli *cli, const char *noun, FILE *out) {
-    if (commands_stands_alone(noun)) {
-        help_command(cli, commands_find(noun, NULL));
+    if (command_table_stands_alone(cli->commands, noun)) {
+        help_command(cli, command_table_find(cli->commands, noun, NULL));
         return;
     }
-    for (size_t i = 0; commands_nouns[i].name != NULL; i++) {
-        if (strcmp(commands_nouns[i].name, noun) == 0) {
-            (void)fprintf(out, "lightcone %s - %s\n", noun, commands_nouns[i].summary);
+    for (size_t i = 0; cli->commands->nouns[i].name != NULL; i++) {
+        if (strcmp(cli->commands->nouns[i].name, noun) == 0) {
+            (void)fprintf(out, "lightcone %s - %s\n", noun, cli->commands->nouns[i].summary);
         }
     }
     title(cli, out, "Commands");
-    for (size_t i = 0; commands_all[i] != NULL; i++) {
-        if (strcmp(commands_all[i]->noun, noun) == 0) { command_line(out, commands_all[i]); }
+    for (size_t i = 0; cli->commands->all[i] != NULL; i++) {
+        if (strcmp(cli->commands->all[i]->noun, noun) == 0) {
+            command_line(out, cli->commands->all[i]);
+        }
     }
     (void)fprintf(out, "\nFor details: lightcone help %s VERB\n", noun);
 }
@@ -136,11 +139,28 @@ void help_command(struct cli *cli, const struct cli_command *command) {
         option_line(out, &command->options.options[i]);
     }
     title(cli, out, "Global options");
-    for (uint32_t i = 0; i < commands_globals.count; i++) {
-        if (!outline_hides(command, &commands_globals.options[i])) {
-            option_line(out, &commands_globals.options[i]);
+    for (uint32_t i = 0; i < cli->commands->globals->count; i++) {
+        if (!outline_hides(command, &cli->commands->globals->options[i])) {
+            option_line(out, &cli->commands->globals->options[i]);
         }
     }
     title(cli, out, "Examples");
     (void)fprintf(out, "%s", command->examples);
+}
+
+enum cli_exit help_no_such_command(struct cli *cli, const char *noun, const char *verb) {
+    const bool known = verb != NULL && command_table_has_noun(cli->commands, noun);
+    struct suggest suggest = {.typed = known ? verb : noun};
+    for (size_t i = 0; !known && cli->commands->nouns[i].name != NULL; i++) {
+        suggest_offer(&suggest, "", cli->commands->nouns[i].name);
+    }
+    for (size_t i = 0; cli->commands->all[i] != NULL; i++) {
+        const struct cli_command *command = cli->commands->all[i];
+        char lead[COMMANDS_VERB_SIZE];
+        if (command->verb == NULL || (known && strcmp(command->noun, noun) != 0)) { continue; }
+        (void)snprintf(lead, sizeof(lead), "%s ", command->noun);
+        suggest_offer(&suggest, lead, command->verb);
+    }
+    return cli_usage(cli, "\"%.80s%s%.80s\": no such command%s", noun, verb == NULL ? "" : " ",
+                     verb == NULL ? "" : verb, suggest.text);
 }

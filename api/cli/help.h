@@ -12,3 +12,5 @@ void help_overview(struct cli *cli, FILE *out);
 void help_noun(struct cli *cli, const char *noun, FILE *out);
 // On cli->out.
 void help_command(struct cli *cli, const struct cli_command *command);
+// Reports a command that does not exist, with the nearest one; verb may be NULL. CLI_USAGE.
+enum cli_exit help_no_such_command(struct cli *cli, const char *noun, const char *verb);

@@ -27,6 +27,7 @@ enum cli_exit {
 enum cli_format { CLI_TABLE, CLI_JSON };
 
 struct cli;
+struct command_table;
 struct session;
 
 // A command: `noun verb`, or `noun` alone when verb is NULL. Constants, one a file.
@@ -61,6 +62,7 @@ struct cli {
     bool in_transaction;      // of a shell, which a command cannot join
     const struct cli *shell;  // supplies the global options that the line omits; may be NULL
     // Set by cli_run.
+    const struct command_table *commands;
     const struct cli_command *command;
     struct args args;
     enum cli_format format;

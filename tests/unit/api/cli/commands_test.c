@@ -48,14 +48,15 @@ static void test_commands_all_are_described(void **state) {
                        command->verb == NULL ? "" : " ",
                        command->verb == NULL ? "" : command->verb);
         print_message("%s\n", name);
-        assert_true(commands_has_noun(command->noun));
+        assert_true(command_table_has_noun(&commands_table, command->noun));
         assert_non_null(command->run);
         assert_non_null(command->operands);
         assert_true(command->operand_min <= command->operand_max);
         assert_int_equal(command->operand_max == 0, command->operands[0] == '\0');
         assert_int_not_equal(command->summary[strlen(command->summary) - 1], '.');
         assert_non_null(strstr(command->examples, name));
-        assert_ptr_equal(commands_find(command->noun, command->verb), command);
+        assert_ptr_equal(command_table_find(&commands_table, command->noun, command->verb),
+                         command);
         for (uint32_t k = 0; k < command->options.count; k++) {
             check_option(option_at(command, k));
         }
@@ -163,7 +164,8 @@ static void test_commands_released_spellings_keep_their_meaning(void **state) {
         {"lock", NULL, "grace", "0", "0s", 0},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        const struct cli_command *command = commands_find(cases[i].noun, cases[i].verb);
+        const struct cli_command *command =
+            command_table_find(&commands_table, cases[i].noun, cases[i].verb);
         assert_int_equal(value_of(command, cases[i].option, cases[i].released), cases[i].value);
         assert_int_equal(value_of(command, cases[i].option, cases[i].with_unit), cases[i].value);
     }
@@ -172,14 +174,14 @@ static void test_commands_released_spellings_keep_their_meaning(void **state) {
 // Goal: looking up is exact.
 static void test_commands_find_is_exact(void **state) {
     (void)state;
-    assert_ptr_equal(commands_find("kv", "get"), &commands_kv_get);
-    assert_ptr_equal(commands_find("bench", NULL), &commands_bench);
-    assert_null(commands_find("kv", NULL));
-    assert_null(commands_find("kv", "ge"));
-    assert_null(commands_find("bench", "x"));
-    assert_null(commands_find(NULL, NULL));
-    assert_true(commands_stands_alone("bench"));
-    assert_false(commands_stands_alone("kv"));
+    assert_ptr_equal(command_table_find(&commands_table, "kv", "get"), &commands_kv_get);
+    assert_ptr_equal(command_table_find(&commands_table, "bench", NULL), &commands_bench);
+    assert_null(command_table_find(&commands_table, "kv", NULL));
+    assert_null(command_table_find(&commands_table, "kv", "ge"));
+    assert_null(command_table_find(&commands_table, "bench", "x"));
+    assert_null(command_table_find(&commands_table, NULL, NULL));
+    assert_true(command_table_stands_alone(&commands_table, "bench"));
+    assert_false(command_table_stands_alone(&commands_table, "kv"));
 }
 
 static char *output_of(const char *const *words, int count) {
