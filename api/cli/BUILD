@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_binary", "lightcone_cc_library")
 
-# The commands, help and the shell.
+# The table of commands, the dispatcher, and the shell, which calls it.
 lightcone_cc_library(
     name = "cli",
     srcs = glob(
@@ -9,13 +9,13 @@ lightcone_cc_library(
         exclude = ["main.c"],
     ),
     hdrs = glob(["*.h"]),
-    visibility = ["//visibility:public"],
     deps = [
         "//api/cli/access",
         "//api/cli/bench",
         "//api/cli/cluster",
         "//api/cli/dev",
         "//api/cli/dev/relay",
+        "//api/cli/help",
         "//api/cli/keyspace",
         "//api/cli/kv",
         "//api/cli/lock",
@@ -35,7 +35,6 @@ lightcone_cc_library(
         "//api/tools/ledger",
         "//api/tools/send",
         "//api/tools/send/feed",
-        "//dataplane/base:commit",
         "//dataplane/base",
     ],
 )

@@ -7,7 +7,7 @@
 // See:        api/cli/README.md "Adding a command"; tests/unit/api/cli/commands_test.c
 #pragma once
 
-#include "api/cli/command_table.h"
+#include "api/cli/help/command_table.h"
 
 enum {
     COMMANDS_GLOBAL_ADDRESS,

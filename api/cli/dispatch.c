@@ -6,7 +6,7 @@
 #include "api/cli/dispatch.h"
 
 #include "api/cli/commands.h"
-#include "api/cli/help.h"
+#include "api/cli/help/help.h"
 #include "api/client/lightcone_warning.h"
 #include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/suggest.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/command_table.h"
+#include "api/cli/help/command_table.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `completion zsh`: the script finds the command on the line and hands its options to _arguments.
 // It works both sourced and as a file in $fpath.
-#include "api/cli/outline.h"
+#include "api/cli/help/outline.h"
 #include "api/toolkit/base/text.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The table lists commands; a shell asks which word may come next.
-#include "api/cli/outline.h"
+#include "api/cli/help/outline.h"
 
 #include "api/toolkit/base/text.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // `man`: the table of commands as manual pages, lightcone(1) and one page for each noun.
-#include "api/cli/outline.h"
+#include "api/cli/help/outline.h"
 #include "api/toolkit/base/text.h"
 #include "dataplane/base/release.h"
 

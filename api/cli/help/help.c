@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Nothing about a command is written here: a new command has its help the moment it stands in the
 // table.
-#include "api/cli/help.h"
+#include "api/cli/help/help.h"
 
-#include "api/cli/outline.h"
+#include "api/cli/help/outline.h"
 #include "api/toolkit/base/suggest.h"
 #include "api/toolkit/base/text.h"
 

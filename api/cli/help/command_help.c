@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `help` and `version`: what needs no cluster and no options.
-#include "api/cli/command_table.h"
-#include "api/cli/help.h"
+#include "api/cli/help/command_table.h"
+#include "api/cli/help/help.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/release.h"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `completion bash`: a script with the table of commands written out as words. It asks no cluster,
 // so that the tab key never waits for a network.
-#include "api/cli/outline.h"
+#include "api/cli/help/outline.h"
 #include "api/toolkit/base/text.h"
 
 static void add_options(struct buf *out, const struct args_table *table) {

@@ -6,7 +6,7 @@
 // See:        api/cli/commands.h; tests/release/package/shells_test.py
 #pragma once
 
-#include "api/cli/command_table.h"
+#include "api/cli/help/command_table.h"
 
 struct outline_word {
     const char *parent;                 // "lightcone outbox topics"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `completion fish`: one `complete` for each word and option, under the condition that the line has
 // come to its command.
-#include "api/cli/outline.h"
+#include "api/cli/help/outline.h"
 #include "api/toolkit/base/text.h"
 
 // Ends a `complete` with its description.
