@@ -19,6 +19,7 @@ class CannedNode:
 
     def __init__(self) -> None:
         self.seed = FULL
+        self.status: dict[str, Any] = {"cluster_version": 13}  # overrides fields of ClusterStatusResponse
         self.failure: Optional[tuple[grpc.StatusCode, str]] = None  # of every call but those that connecting needs
         self.requests: set[tuple[str, bytes]] = set()
         self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(8))
@@ -57,12 +58,14 @@ class CannedNode:
                     self.fill(getattr(message, field.name).add(), f"{here}{i}", i)
             else:
                 getattr(message, field.name).extend(self.value(field, f"{here}{i}") for i in range(count))
+        if message.DESCRIPTOR.name == "ReplicaStatus" and not message.reachable:
+            message.closed = message.closed_hold = message.ceiling = 0  # as on a real node
 
     def required(self, name: str, index: int) -> dict[str, Any]:
         """Returns the values without which the CLI could not connect, or would never finish. None leaves a field unset."""
         values: dict[str, dict[str, Any]] = {
             "HelloResponse": {"node": None, "serving": True},  # One server stands for both nodes.
-            "ClusterStatusResponse": {"initialized": True, "cluster_version": 13},
+            "ClusterStatusResponse": {"initialized": True, **self.status},
             "Node": {"id": index + 1, "rpc_address": self.addresses[index]},
             "Keyspace": {"id": index + 1, "name": "tu"[index]},
             "Shard": {"id": index + 1, "leader": 1, "start": KEY + b"m" * index, "end": b"\0\0\0\2" if index else KEY + b"m"},

@@ -7,15 +7,15 @@
 #include "api/toolkit/base/wait.h"
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
-#include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/columns.h"
 #include "dataplane/shard/shard.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 // "1 (spoken: node 1: 2, node 2: 1)"; "?" = not heard since the answering node started.
-static void print_versions(struct table *table,
-                           const Lightcone__V1__ClusterStatusResponse *status) {
+static void add_versions_line(struct columns *out,
+                              const Lightcone__V1__ClusterStatusResponse *status) {
     enum { LIST_SIZE = 1024 };  // 64 nodes
     char list[LIST_SIZE] = "";
     size_t size = 0;
@@ -30,8 +30,8 @@ static void print_versions(struct table *table,
                                  i > 0 ? ", " : "", item->node, item->cluster_version);
         }
     }
-    TABLE_FIELD(table, "cluster version", "%" PRIu32 " (supported: %s)", status->cluster_version,
-                list);
+    columns_cell(out, "cluster version", "%" PRIu32 " (supported: %s)", status->cluster_version,
+                 list);
 }
 
 enum { NODE_TIMEOUT_MS = 1000, NAMED_MAX = 10, WAIT_CALL_MS = 3000, WAIT_PAUSE_MS = 200 };
@@ -111,8 +111,8 @@ static bool ask_all_nodes(struct cli *cli, const Lightcone__V1__ClusterStatusRes
 }
 
 // Adds a row "2: shard 16, 18". The list holds numbers, or objects with the member `noun`.
-static void print_ids(struct table *table, const char *title, const char *noun, const json_t *list,
-                      uint64_t total) {
+static void add_ids_line(struct columns *out, const char *title, const char *noun,
+                         const json_t *list, uint64_t total) {
     struct buf text;
     uint64_t count = 0;
     json_int_t before = 0;
@@ -129,66 +129,58 @@ static void print_ids(struct table *table, const char *title, const char *noun, 
             text_addf(&text, ", %lld", (long long)id);
         }
     }
-    table_cell(table, "%s", title);
-    table_cell(table, "%" PRIu64 "%s%s", total > count ? total : count, text_string(&text),
-               count > NAMED_MAX ? ", ..." : "");
+    columns_cell(out, title, "%" PRIu64 "%s%s", total > count ? total : count, text_string(&text),
+                 count > NAMED_MAX ? ", ..." : "");
     buf_deinit(&text);
 }
 
-static void print_verdict(struct table *table, const json_t *object) {
-    const json_t *findings = json_object_get(object, "findings");
-    TABLE_FIELD(table, "health", "%s", findings_verdict(findings));
+static void add_verdict_lines(struct columns *out) {
+    const json_t *findings = json_object_get(out->json, "findings");
+    columns_cell(out, "health", "%s", findings_verdict(findings));
     for (size_t i = 0; i < json_array_size(findings); i++) {
         const json_t *finding = json_array_get(findings, i);
-        table_cell(table, "%s", json_string_value(json_object_get(finding, "severity")));
-        table_cell(table, "%s", json_string_value(json_object_get(finding, "text")));
+        columns_cell(out, json_string_value(json_object_get(finding, "severity")), "%s",
+                     json_string_value(json_object_get(finding, "text")));
     }
 }
 
-static void print_status(struct cli *cli, const Lightcone__V1__ClusterStatusResponse *status,
-                         const json_t *object) {
-    static const struct table_column columns[] = {{.title = "FIELD"}, {.title = "VALUE"}};
-    char text[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, 2);
-    TABLE_FIELD(&table, "cluster", "%s", json_string_value(json_object_get(object, "cluster_id")));
-    print_verdict(&table, object);
-    TABLE_FIELD(&table, "nodes live", "%" PRIu32 " of %" PRIu32, status->node_live_count,
-                status->node_count);
-    print_ids(&table, "unreachable", "node", json_object_get(object, "away"),
-              status->node_count - status->node_live_count);
-    TABLE_FIELD(&table, "keyspaces", "%" PRIu32, status->keyspace_count);
-    TABLE_FIELD(&table, "shards", "%" PRIu64, status->shard_count);
-    print_ids(&table, "without leader", "shard", json_object_get(object, "leaderless"),
-              (uint64_t)json_integer_value(json_object_get(object, "shard_leaderless_count")));
-    print_ids(&table, "needs snapshot", "shard", json_object_get(object, "incomplete"), 0);
+// The lines show the members of out->json, which hold what all nodes have answered.
+static void add_lines(struct columns *out, const Lightcone__V1__ClusterStatusResponse *status) {
+    const json_t *object = out->json;
+    columns_cell(out, "cluster", "%s", json_string_value(json_object_get(object, "cluster_id")));
+    add_verdict_lines(out);
+    columns_cell(out, "nodes live", "%" PRIu32 " of %" PRIu32, status->node_live_count,
+                 status->node_count);
+    add_ids_line(out, "unreachable", "node", json_object_get(object, "away"),
+                 status->node_count - status->node_live_count);
+    columns_cell(out, "keyspaces", "%" PRIu32, status->keyspace_count);
+    columns_cell(out, "shards", "%" PRIu64, status->shard_count);
+    add_ids_line(out, "without leader", "shard", json_object_get(object, "leaderless"),
+                 (uint64_t)json_integer_value(json_object_get(object, "shard_leaderless_count")));
+    add_ids_line(out, "needs snapshot", "shard", json_object_get(object, "incomplete"), 0);
     for (size_t i = 0; i < status->n_remarks; i++) {
-        TABLE_FIELD(&table, "note", "%s", status->remarks[i]);
+        columns_cell(out, "note", "%s", status->remarks[i]);
     }
-    table_cell(&table, "catalog");
     if (status->catalog_leader != 0) {
-        table_cell(&table, "version %" PRIu64 ", led by node %" PRIu32, status->catalog_version,
-                   status->catalog_leader);
+        columns_cell(out, "catalog", "version %" PRIu64 ", led by node %" PRIu32,
+                     status->catalog_version, status->catalog_leader);
     } else {
-        table_cell(&table, "version %" PRIu64 ", leader unknown", status->catalog_version);
+        columns_cell(out, "catalog", "version %" PRIu64 ", leader unknown",
+                     status->catalog_version);
     }
-    if (status->cluster_version != 0) { print_versions(&table, status); }
-    TABLE_FIELD(&table, "time", "%s", text_format_timestamp(status->hlc, text));
-    TABLE_FIELD(&table, "answered by", "node %" PRIu32 ", version %s", status->served_by,
-                status->version);
-    table_print_fields(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    add_versions_line(out, status);
+    columns_number(out, "time:time", NULL, status->hlc);
+    columns_cell(out, "answered by", "node %" PRIu32 ", version %s", status->served_by,
+                 status->version);
 }
 
-static json_t *status_json(const Lightcone__V1__ClusterStatusResponse *status) {
-    json_t *object = json_object();
-    admin_json_cluster_id(object, status->cluster_id);
-    return json_fields(
-        object, status,
-        "initialized catalog_version catalog_leader node_count node_live_count "
-        "keyspace_count shard_count shard_leaderless_count hlc:time served_by version "
-        "cluster_version away leaderless remarks spoken_versions{node "
-        "cluster_version}");
+static void add_members(struct columns *out, const Lightcone__V1__ClusterStatusResponse *status) {
+    admin_json_cluster_id(out->json, status->cluster_id);
+    columns_fields(out, status,
+                   "initialized catalog_version catalog_leader node_count node_live_count "
+                   "keyspace_count shard_count shard_leaderless_count hlc:time served_by version "
+                   "cluster_version away leaderless remarks spoken_versions{node "
+                   "cluster_version}");
 }
 
 static const char *fault_of(const Lightcone__V1__ClusterStatusResponse *status,
@@ -200,8 +192,8 @@ static const char *fault_of(const Lightcone__V1__ClusterStatusResponse *status,
     return incomplete_count > 0 ? "not every shard is fully replicated" : NULL;
 }
 
-// Returns the worst fault, or NULL. A node of an older release, or without a cluster, has no
-// findings, so its figures count too.
+// Returns the worst fault, or NULL. A node without a cluster has no findings, so its figures
+// count too.
 static const char *add_verdict(const Lightcone__V1__ClusterStatusResponse *status, json_t *object) {
     json_t *findings = json_object_get(object, "findings");
     const size_t incomplete_count = json_array_size(json_object_get(object, "incomplete"));
@@ -363,25 +355,20 @@ static enum cli_exit run_status(struct cli *cli) {
     const Lightcone__V1__ClusterStatusResponse *status =
         ASK(cli, ClusterStatus, &request, NULL, .direct = true);
     if (status == NULL) { return cli->failure; }
-    json_t *object = status_json(status);
-    if (!ask_all_nodes(cli, status, object)) {
-        json_decref(object);
-        return CLI_FAILED;
-    }
-    const char *fault = add_verdict(status, object);
-    if (cli->format == CLI_JSON) {
-        cli_print_json(cli, json_incref(object));
-    } else if (status->initialized == 0) {
-        exit = cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
+    struct columns *out = columns_row(columns_create(cli));
+    add_members(out, status);
+    if (!ask_all_nodes(cli, status, out->json)) { return CLI_FAILED; }
+    const char *fault = add_verdict(status, out->json);
+    if (cli->format == CLI_TABLE && status->initialized == 0) {
+        return cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
                              "the node is running but has not joined a cluster yet",
                              "lightcone cluster init, once the nodes are up");
-    } else {
-        print_status(cli, status, object);
     }
-    if (exit == CLI_OK && fault != NULL && args_flag(&cli->args, "check")) {
+    if (cli->format == CLI_TABLE) { add_lines(out, status); }
+    columns_show_record(out);
+    if (fault != NULL && args_flag(&cli->args, "check")) {
         exit = cli_fail_text(cli, STATUS_UNAVAILABLE, fault, NULL);
     }
-    json_decref(object);
     return exit;
 }
 

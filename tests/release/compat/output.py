@@ -31,6 +31,7 @@ COMMANDS = f"""cluster init; cluster status; cluster settings; cluster upgrade; 
 MORE_COMMANDS = f"""cluster status --check; cluster status --wait-healthy --timeout 500ms; cluster settings a=1; node drain 1 --wait-seconds 100ms
     keyspace alter t --leaders a {WAIT}; shard place 1 --voters 1,2,3 {WAIT}; shard cancel 1 {WAIT}; shard merge 1 --wait-seconds 100ms
     shard transfer-leader 1 2 --timeout 500ms; shard unsafe-recover --gone 1,2; txn list --node 2; node show 9; op cancel node 1"""
+VERSION_CHECK = ("ClusterStatus", b"")
 FAILURES = [(grpc.StatusCode.NOT_FOUND, "no such keyspace"), (grpc.StatusCode.PERMISSION_DENIED, "denied")]
 
 
@@ -83,7 +84,7 @@ def compare(other: str, seeds: int) -> int:
                 results = []
                 for cli in other, LIGHTCONE:
                     node.requests = set()
-                    results.append((*run(cli, node, line, form), sorted(node.requests)))
+                    results.append((*run(cli, node, line, form), sorted(node.requests - {VERSION_CHECK})))
                 runs += 1
                 if results[0] != results[1] or results[1][0] < 0:
                     differences += 1

@@ -97,3 +97,12 @@ lightcone_cc_test(
     "table_test",
     "text_test",
 ]]
+
+lightcone_cc_test(
+    name = "columns_test",
+    srcs = ["columns_test.c"],
+    deps = [
+        "//api/toolkit/base",
+        "//api/toolkit/session",
+    ],
+)
