@@ -47,6 +47,9 @@ DATAPLANE = {
     "transport": _VALUES | {"loop", "tls"},
 }
 
+# The CLI's parts: each may include from those before it.
+CLI_LAYERS = ["api/toolkit", "api/tools", "api/cli"]
+
 # Deterministic state machines: no thread, clock, socket or file in there.
 SANS_IO = ["dataplane/hlc", "dataplane/codec", "dataplane/shard", "dataplane/port",
            "dataplane/support", "dataplane/raft", "dataplane/replica", "storage/mvcc", "txn",
@@ -599,6 +602,9 @@ def forbidden_import(source, target):
         return "nothing imports tests"
     if from_layer in LAYERS and LAYERS.index(to_layer) > LAYERS.index(from_layer):
         return "%s is above %s" % (to_layer, from_layer)
+    from_part, to_part = ("/".join(package.split("/")[:2]) for package in (source, target))
+    if from_part in CLI_LAYERS and to_part in CLI_LAYERS[CLI_LAYERS.index(from_part) + 1:]:
+        return "%s is above %s" % (to_part, from_part)
     if from_layer == to_layer == "dataplane":
         package = (source.split("/") + [""])[1]
         other = (target.split("/") + [""])[1]
