@@ -60,7 +60,7 @@ SANS_IO_FORBIDDEN = re.compile(
 
 # Third-party headers: prefix of the header -> where it may be included.
 THIRD_PARTY = [
-    ("uv.h", ["dataplane/loop", "dataplane/transport", "api/node", "api/cli/dev/relay", "tests"]),
+    ("uv.h", ["dataplane/loop", "dataplane/transport", "api/node", "api/tools/relay", "tests"]),
     ("rocksdb/", ["storage/engine", "tests/unit/storage/engine"]),
     ("grpc/", ["api/rpc", "api/client", "tests/bench", "tests/unit/api"]),
     ("isa-l/", ["dataplane/base"]),

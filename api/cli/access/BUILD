@@ -7,9 +7,9 @@ lightcone_cc_library(
     hdrs = ["access_show.h"],
     visibility = ["//api/cli:__subpackages__"],
     deps = [
-        "//api/cli/access/cert",
         "//api/proto:lightcone",
         "//api/toolkit/base",
+        "//api/toolkit/cert",
         "//api/toolkit/session",
         "//dataplane/base",
         "//dataplane/tls",

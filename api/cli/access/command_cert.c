@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The `cert` commands. Each lists the certificates that it made, and says what is next.
-#include "api/cli/access/cert/cert.h"
 #include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/text.h"
+#include "api/toolkit/cert/cert.h"
 #include "api/toolkit/session/columns.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/tls/tls_set.h"

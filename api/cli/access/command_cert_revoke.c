@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Revokes certificates, and lists or removes revocations.
 #include "api/cli/access/access_show.h"
-#include "api/cli/access/cert/cert.h"
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/text.h"
+#include "api/toolkit/cert/cert.h"
 #include "api/toolkit/session/call.h"
 #include "api/toolkit/session/columns.h"
 #include "dataplane/base/hex.h"

@@ -7,8 +7,8 @@ lightcone_cc_library(
     hdrs = glob(["*.h"]),
     visibility = ["//api/cli:__subpackages__"],
     deps = [
-        "//api/cli/access/cert",
         "//api/toolkit/base",
+        "//api/toolkit/cert",
         "//api/toolkit/dev",
         "//api/toolkit/formats",
         "//api/toolkit/session",

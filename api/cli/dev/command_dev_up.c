@@ -3,11 +3,11 @@
 // in the order of their numbers; the first three, which found the cluster, get their ids in that
 // order, later ones in the order in which the catalogue registers them. A step that fails leaves
 // what runs running: `dev up` again goes on from there, `dev down` ends it.
-#include "api/cli/access/cert/cert.h"
 #include "api/cli/dev/dev_ask.h"
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/base/wait.h"
+#include "api/toolkit/cert/cert.h"
 #include "api/toolkit/dev/dev_ports.h"
 #include "api/toolkit/dev/dev_relay.h"
 #include "api/toolkit/formats/lines.h"

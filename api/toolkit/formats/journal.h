@@ -4,7 +4,7 @@
 //             back whole is an error, never skipped.
 // Ownership:  a journal owns its file; entries own their bytes.
 // Thread:     confined to its owner.
-// See:        api/cli/bench/command_bench.c, api/cli/kv/command_kv_verify.c;
+// See:        api/tools/bench/command_bench.c, api/cli/kv/command_kv_verify.c;
 //             tests/unit/api/toolkit/journal_test.c
 #pragma once
 

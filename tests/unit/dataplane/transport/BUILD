@@ -56,7 +56,7 @@ lightcone_cc_test(
     waits = True,
     deps = [
         ":mesh",
-        "//api/cli/access/cert",
+        "//api/toolkit/cert",
         "//dataplane/transport",
     ],
 )

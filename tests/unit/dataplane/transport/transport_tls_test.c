@@ -2,7 +2,7 @@
 // TLS between nodes: two filters back to back, and transports with and without certificates.
 #include "dataplane/transport/transport_tls.h"
 
-#include "api/cli/access/cert/cert.h"
+#include "api/toolkit/cert/cert.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "tests/unit/dataplane/transport/mesh.h"

@@ -3,7 +3,7 @@
 // answer. It does not measure what an open stream of arrivals would suffer while the cluster
 // pauses: fewer requests meet the pause than would have arrived (coordinated omission). The longest
 // pause is therefore reported beside the percentiles.
-#include "api/cli/bench/bench.h"
+#include "api/tools/bench/bench.h"
 
 #include "api/toolkit/base/progress.h"
 #include "api/toolkit/base/wait.h"

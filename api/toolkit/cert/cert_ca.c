@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The life of a CA. A renewal writes ca.key last and a retirement the folder's own ca.crt, so
 // either may break off at any point and be run again.
-#include "api/cli/access/cert/cert_internal.h"
+#include "api/toolkit/cert/cert_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/tls/tls_set.h"
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Wires name ports and no hosts, so the relay can neither be reached from nor reach beyond
 // loopback.
-#include "api/cli/dev/relay/relay.h"
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/dev/dev_relay.h"
+#include "api/tools/relay/relay.h"
 
 #include <stdlib.h>
 

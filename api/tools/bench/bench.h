@@ -4,7 +4,7 @@
 //             the measured time count.
 // Ownership:  the caller owns the struct (large: not for the stack) until bench_deinit.
 // Thread:     init, run, deinit: one thread; the loop itself runs on the client's thread.
-// See:        api/cli/bench/command_bench.c
+// See:        api/tools/bench/command_bench.c
 #pragma once
 
 #include "api/client/lightcone.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lists a file or a folder, and checks each certificate with the code that nodes and clients use.
-#include "api/cli/access/cert/cert_internal.h"
+#include "api/toolkit/cert/cert_internal.h"
 #include "dataplane/tls/tls_set.h"
 
 #include <errno.h>

@@ -3,10 +3,10 @@
 // Invariants: every error names its file; folders have paths that leave room for two more names.
 // Ownership:  the caller frees what it gets, with OpenSSL's functions.
 // Thread:     confined to the caller.
-// See:        api/cli/access/cert/README.md
+// See:        api/toolkit/cert/README.md
 #pragma once
 
-#include "api/cli/access/cert/cert.h"
+#include "api/toolkit/cert/cert.h"
 
 #include <openssl/x509v3.h>
 

@@ -5,7 +5,7 @@ lightcone_cc_library(
     name = "relay",
     srcs = glob(["*.c"]) + ["relay_link.h"],
     hdrs = ["relay.h"],
-    visibility = ["//api/cli:__subpackages__"],
+    visibility = ["//api/tools:users"],
     deps = [
         "//api/toolkit/base",
         "//api/toolkit/dev",

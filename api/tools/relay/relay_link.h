@@ -3,10 +3,10 @@
 // Invariants: a direction holds a bounded amount; its end is delivered behind its last byte.
 // Ownership:  a link frees itself once both of its sockets are closed.
 // Thread:     the loop's.
-// See:        api/cli/dev/relay/README.md
+// See:        api/tools/relay/README.md
 #pragma once
 
-#include "api/cli/dev/relay/relay.h"
+#include "api/tools/relay/relay.h"
 
 #include <uv.h>
 

@@ -5,7 +5,7 @@ lightcone_cc_library(
     name = "bench",
     srcs = glob(["*.c"]),
     hdrs = glob(["*.h"]),
-    visibility = ["//api/cli:__subpackages__"],
+    visibility = ["//api/tools:users"],
     deps = [
         "//api/client",
         "//api/toolkit/base",

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // PEM files and their folders.
-#include "api/cli/access/cert/cert_internal.h"
+#include "api/toolkit/cert/cert_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/tls/tls_set.h"
 

@@ -3,7 +3,7 @@
 // Invariants: it listens on and dials 127.0.0.1 only; bytes keep their order and are never early.
 // Ownership:  the configuration is borrowed until relay_run returns; the caller ignores SIGPIPE.
 // Thread:     the caller's; it takes SIGINT and SIGTERM while it runs.
-// See:        api/cli/dev/relay/README.md; tests/cluster/regions/relay_test.py
+// See:        api/tools/relay/README.md; tests/cluster/regions/relay_test.py
 #pragma once
 
 #include "dataplane/base/err.h"

@@ -4,7 +4,7 @@
 //             certificate outlives its CA; only cert_ca_retire removes a CA's key.
 // Ownership:  each function appends to the caller's list, zeroed at first; NULL is allowed.
 // Thread:     any. Changes of one folder take turns, also across processes.
-// See:        api/cli/access/cert/README.md; tests/cluster/security/cert_test.py
+// See:        api/toolkit/cert/README.md; tests/cluster/security/cert_test.py
 #pragma once
 
 #include "dataplane/base/err.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Asks a port for its certificate. A server presents it before it verifies the client's, so the
 // caller needs none.
-#include "api/cli/access/cert/cert_internal.h"
+#include "api/toolkit/cert/cert_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/system_time.h"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The subfolders of nodes and clients. A folder is handed to its owner as a whole, so it never
 // holds the key of another.
-#include "api/cli/access/cert/cert_internal.h"
+#include "api/toolkit/cert/cert_internal.h"
 #include "dataplane/tls/tls_set.h"
 
 #include <errno.h>

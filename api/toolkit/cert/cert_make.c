@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keys and certificates, in memory. Extensions with a user's text are built from objects, since
 // OpenSSL's configuration syntax would read a comma in it.
-#include "api/cli/access/cert/cert_internal.h"
+#include "api/toolkit/cert/cert_internal.h"
 #include "dataplane/base/assert.h"
 
 #include <stdio.h>

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Prepares the keyspace, loads the keys that reads will ask for, runs the loop, reports.
-#include "api/cli/bench/bench.h"
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/progress.h"
 #include "api/toolkit/base/text.h"
@@ -10,6 +9,7 @@
 #include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/home.h"
 #include "api/toolkit/session/session.h"
+#include "api/tools/bench/bench.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // One timer serves all links: it stands at the earliest time at which bytes are due. Links are few
 // (two for each pair of nodes), so each expiry looks at all of them.
-#include "api/cli/dev/relay/relay.h"
+#include "api/tools/relay/relay.h"
 
-#include "api/cli/dev/relay/relay_link.h"
 #include "api/toolkit/dev/dev_ports.h"
+#include "api/tools/relay/relay_link.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a certificate says, and how it relates to others. It may be anybody's, so its texts are
 // made printable.
-#include "api/cli/access/cert/cert_internal.h"
+#include "api/toolkit/cert/cert_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/tls/tls_set.h"
 

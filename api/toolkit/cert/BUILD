@@ -5,7 +5,7 @@ lightcone_cc_library(
     name = "cert",
     srcs = glob(["*.c"]) + ["cert_internal.h"],
     hdrs = ["cert.h"],
-    visibility = ["//api/cli:__subpackages__"],
+    visibility = ["//api/toolkit:users"],
     deps = [
         "//dataplane/base",
         "//dataplane/tls",

@@ -2,10 +2,10 @@
 // Each direction ends by itself, so what a process sent before it died still arrives, as it would
 // from a distant machine. A link closes when both directions have ended.
 // LIMIT: no loss, jitter or bandwidth; connecting takes no time, and a refusal is told at once.
-#include "api/cli/dev/relay/relay_link.h"
+#include "api/tools/relay/relay_link.h"
 
-#include "api/cli/dev/relay/relay.h"
 #include "api/toolkit/dev/dev_ports.h"
+#include "api/tools/relay/relay.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"
