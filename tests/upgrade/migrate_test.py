@@ -15,9 +15,10 @@ import urllib.request
 
 import grpc
 
-from cluster import LIGHTCONED, TOLERATE_SLOW_DISK, Cluster, Node, cli, detail, free_ports, get, put, run_daemon, serves, wait
+from cluster import LIGHTCONE, LIGHTCONED, TOLERATE_SLOW_DISK, Cluster, Node, cli, detail, free_ports, get, put, run_daemon, serves, wait
 from crashed import DEADLINE, Commit, check_data, check_outcomes, wait_until_served
 from log_lines import line, lines
+from ports import dev_port
 from stored import admin, archive_of, cluster_at, unpack, wait_until_open
 from versions import FORMER, HERE, OLDEST, RELEASES, TABLE, migrate
 
@@ -78,6 +79,26 @@ class CommandTest(DirectoryCase):
                 self.assertEqual(after["identity"][11:23], before["identity"][8 if version == 1 else 11:][:12])
                 self.assertIn("needs no migration", self.migration(node.data, 0))
                 self.assertTrue(files(node.data) == after)
+
+    def test_dev_up_passes_on_the_refusal(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+        def dev(*words):
+            return subprocess.run([LIGHTCONE, "dev", *words, "--dir", folder], env={"LIGHTCONED": os.fspath(LIGHTCONED)},
+                                  capture_output=True, text=True, timeout=120)
+        self.addCleanup(dev, "down")
+        dev("up", "--nodes", "1", "--port", str(dev_port())).check_returncode()
+        dev("down").check_returncode()
+        data = folder / "node-1/data"
+        shutil.rmtree(data)
+        shutil.copytree(self.unpacked(12).data, data)
+        for words in ("up",), ("start", "1"):
+            done = dev(*words)
+            self.assertEqual(done.returncode, 1)
+            self.assertRegex(done.stderr, f"at cluster version 12, .*`lightconed migrate {data}` on each.*\n.*dev down --wipe")
+        self.migration(data, 0)
+        done = dev("up")
+        self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_a_running_node_is_refused_and_a_current_directory_is_left_alone(self):
         with Cluster(1) as cluster:

@@ -180,9 +180,9 @@ bool dev_ask_report_unmigrated(struct cli *cli, const struct dev_cluster *cluste
     if (refusal == NULL) { return false; }
     (void)cli_fail_text(
         cli, STATUS_FAILED_PRECONDITION, refusal,
-        arena_format(
-            "run `lightconed migrate` on each of %s/node-*/data and try again, or delete the cluster with lightcone dev down --wipe",
-            cluster->dir));
+        arena_format("run `lightconed migrate` on each of %s/node-*/data and try again, or "
+                     "delete the cluster with lightcone dev down --wipe",
+                     cluster->dir));
     return true;
 }
 

@@ -15,7 +15,7 @@ struct dev_shows {
     const Lightcone__V1__NodeShowResponse *of[DEV_NODES_MAX];
 };
 
-// Adds "relay" (null without distance) and "round_trips" to the object. As a table, prints a row for
-// each pair of nodes, and warns of a relay that does not run; nothing without distance.
+// Adds "relay" (null without distance) and "round_trips" to the object. As a table, prints a row
+// for each pair of nodes, and warns of a relay that does not run; nothing without distance.
 void dev_trips_show(struct cli *cli, const struct dev_cluster *cluster,
                     const struct dev_shows *shows, json_t *object);

@@ -4,7 +4,7 @@
 //             readable by its owner only.
 // Ownership:  the editor borrows streams and callbacks; a line is valid until the next call.
 // Thread:     one; catches SIGINT while it is open.
-// See:        api/cli/README.md "The shell"
+// See:        api/cli/shell/README.md
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -5,7 +5,7 @@
 //             transactions writes the same (that is what makes it fit for a retry).
 // Ownership:  a statement owns its words.
 // Thread:     confined to its owner.
-// See:        api/cli/README.md "The shell"; tests/unit/api/cli/statement_test.c
+// See:        api/cli/shell/README.md; tests/unit/api/cli/statement_test.c
 #pragma once
 
 #include "api/client/lightcone_txn.h"

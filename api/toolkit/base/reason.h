@@ -11,8 +11,8 @@
 
 enum { REASON_SIZE = 64 };
 
-// `wanted` is a PROTO_REASON_*, and `reason` the error's own. If that is NULL or empty, as it is for
-// a struct err, then the status and the message decide. The message may be wrapped, or NULL.
+// `wanted` is a PROTO_REASON_*, and `reason` the error's own. If that is NULL or empty, as it is
+// for a struct err, then the status and the message decide. The message may be wrapped, or NULL.
 bool reason_is(const char *wanted, const char *reason, enum status st, const char *message);
 // Tells whether a rate limit has refused a request. Bulk jobs retry that indefinitely.
 bool reason_is_rate_limit(enum status st, struct slice message);

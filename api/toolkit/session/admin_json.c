@@ -195,9 +195,9 @@ void admin_json_describe(struct columns *out, const ProtobufCMessage *message) {
     } else if (type == &lightcone__v1__shard_replica__descriptor) {
         describe_replica(out, any);
     } else if (type == &lightcone__v1__topic__descriptor) {
-        columns_fields(
-            out, any,
-            "keyspace[KEYSPACE] name[TOPIC] paused refusals_max visibility_ms bytes_max deliveries_max");
+        columns_fields(out, any,
+                       "keyspace[KEYSPACE] name[TOPIC] paused refusals_max "
+                       "visibility_ms bytes_max deliveries_max");
     } else {
         ASSERT(type == &lightcone__v1__shard_recovery__descriptor);
         columns_fields(out, any,

@@ -4,13 +4,12 @@
 #include "api/toolkit/base/arena.h"
 #include "tests/lib/test.h"
 
-#include <stdlib.h>
+#include <stdio.h>
 
 // Compares what `show` prints. JSON is compared without white space, and with single quotes.
 static void check(void (*show)(struct cli *cli), enum cli_format format, const char *expected) {
-    char *text = NULL;
-    size_t size = 0;
-    struct cli cli = {.out = open_memstream(&text, &size), .format = format};
+    char text[512] = "";
+    struct cli cli = {.out = fmemopen(text, sizeof(text), "w"), .format = format};
     show(&cli);
     arena_release(0, NULL);
     assert_int_equal(fclose(cli.out), 0);
@@ -21,7 +20,6 @@ static void check(void (*show)(struct cli *cli), enum cli_format format, const c
     }
     *end = '\0';
     assert_string_equal(text, expected);
-    free(text);
 }
 
 static void show_peers(struct cli *cli) {
