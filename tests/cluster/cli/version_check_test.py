@@ -7,7 +7,7 @@ from canned_node import CannedNode
 from cluster import LIGHTCONE
 
 # One command that connects a client, one that calls a node directly, and one that waits for the cluster.
-REFUSED = ["node list", "token list", "outbox send t mail --file /dev/null"]
+REFUSED = ["node list", "token list", "job run"]
 ALLOWED = ["cluster status", "cluster upgrade", "cluster unsafe-recover --gone 3"]
 
 
