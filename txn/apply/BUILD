@@ -6,6 +6,8 @@ lightcone_cc_library(
     srcs = glob([
         "*.c",
         "*_internal.h",
+        "legacy/*.c",
+        "legacy/*.h",
     ]),
     hdrs = glob(
         ["*.h"],

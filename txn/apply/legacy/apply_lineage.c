@@ -6,7 +6,7 @@
 //   JOIN   1 | varint left | varint right | u64 timestamp | slice start, boundary, end
 //
 // Equal steps are stored once. Otherwise each split and merge of a shard would double the list.
-#include "txn/apply/apply_lineage.h"
+#include "txn/apply/legacy/apply_lineage.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
