@@ -18,6 +18,7 @@
 #include "txn/apply/apply_reads.h"
 #include "txn/apply/apply_receipt.h"
 #include "txn/apply/apply_record.h"
+#include "txn/apply/legacy/apply_legacy.h"
 #include "txn/apply/legacy/apply_lineage.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_txn.h"
@@ -187,8 +188,6 @@ void apply__remove_shard(struct apply *self, struct shard_id id);
 
 // A key of ENGINE_LOCAL of one shard; out has APPLY_SHARD_KEY_SIZE bytes.
 struct slice apply__shard_key(uint8_t kind, struct shard_id shard, uint8_t *out);
-// An outcome's record without its shard. STATUS_CORRUPT.
-NODISCARD enum status apply__outcome_decode(struct slice value, struct command_outcome *out);
 // What ended at `ended` counts for nothing at `now`.
 bool apply__is_old(uint64_t kept_us, struct hlc_ts ended, struct hlc_ts now);
 // The record of the applied index into the batch.
@@ -300,26 +299,15 @@ NODISCARD enum status apply__space_read(struct apply *self, uint8_t kind, uint64
                                         struct txn_id txn, struct buf *out);
 // Finds out what the shard's open space holds.
 void apply__space_load(struct apply *self, struct apply_shard *shard);
-// Where a shard looks for a legacy outcome or record. Place 0 is its open space, and place i
-// is closed space i - 1.
-struct apply__lookup {
-    uint8_t kind;
-    struct txn_id txn;
-    uint32_t place;  // in: the first to look in; out: the one that has it
-};
-// Reads the newest. STATUS_NOT_FOUND; a store that fails ends the process.
-NODISCARD enum status apply__space_get(struct apply *self, const struct apply_shard *shard,
-                                       struct apply__lookup *lookup, struct buf *out);
-uint64_t apply__space_size(const struct apply *self, uint64_t name);  // an estimate
-// Returns NULL unless the shard lists that closed space.
-const struct apply_space *apply__space_find(const struct apply_shard *shard, uint64_t name);
+// Returns whether another shard lists the space that `owner` had in that epoch.
+bool apply__space_is_inherited(const struct apply *self, struct shard_id owner, uint64_t epoch);
 // Closes the open space, and lists it unless it is empty.
 void apply__space_close(struct apply *self, struct apply_shard *shard);
-// Removes what a space holds, in the batch.
-void apply__space_clear(struct apply *self, uint64_t name);
-// The same for the names in [first, end), or for one kind of their records.
+// Raises *io_largest to the largest id of that kind. Returns whether the space has one.
+bool apply__space_largest(struct apply *self, uint8_t kind, uint64_t name,
+                          struct txn_id *io_largest);
+// Removes one kind of records from the spaces with names in [first, end), in the batch.
 void apply__kind_clear(struct apply *self, uint8_t kind, uint64_t first, uint64_t end);
-void apply__spaces_clear(struct apply *self, uint64_t first, uint64_t end);
 // Empties the list of closed spaces, and clears those that no other shard lists.
 void apply__spaces_leave(struct apply *self, struct apply_shard *shard);
 // Returns a cursor that shows the newest record of each id as if it lay in the open space; NULL
@@ -394,8 +382,6 @@ NODISCARD enum status apply__outcome_find(struct apply *self, struct shard_id sh
 // Stores the outcome of a request with the keys of `commit`, which is empty if they are unknown.
 void apply__outcome_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
                         const struct command_outcome *outcome, struct slice commit);
-void apply__legacy_outcome_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
-                               const struct command_outcome *outcome);
 
 // Evaluates one command entry; effects go to the batch.
 void apply__command(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,

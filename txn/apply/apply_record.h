@@ -49,13 +49,6 @@ bool apply__keeps_outcome(const struct lock_holder *holder);
 // Moves the record of a prepared attempt from that space to the shard's open one.
 void apply__record_move(struct apply *self, struct apply_shard *shard,
                         const struct lock_holder *holder, uint64_t from);
-// Applies FORGET to a legacy record. It loses its duplicate commits if none is above item->commit.
-void apply__record_forget(struct apply *self, struct apply_shard *shard,
-                          const struct command_resolution *item);
-// Marks a record as forgotten whose anchor lies in another shard by now: FORGET goes there.
-void apply__record_place(const struct apply_shard *shard, struct apply_record *record);
-// True when no later entry of the shard can count it.
-bool apply__record_is_dead(uint64_t kept_us, const struct apply_record *record, struct hlc_ts now);
 // What decides whether an outcome or a record of a shard counts. Any thread may use a copy.
 struct apply__age {
     uint64_t kept_us;
@@ -71,14 +64,11 @@ struct apply__age apply__age_of(const struct apply *self, const struct apply_sha
                                 struct hlc_ts now);
 // Returns whether a stored outcome or record has expired for all entries after `now`.
 bool apply__is_forgotten(const struct apply__age *age, uint8_t kind, struct slice value);
-// Returns whether only a missing FORGET keeps the stored record. Sets out->attempt, and sets
-// out->commit to its newest commit, which may be a duplicate.
-bool apply__is_unforgotten(const struct apply__age *age, struct slice value,
-                           struct apply_unforgotten *out);
 // Returns the timestamp at which the shard knows the attempt to have committed, or zero.
 struct hlc_ts apply__record_commit_of(struct apply *self, struct apply_shard *shard,
                                       struct txn_id txn, struct txn_attempt attempt,
                                       struct hlc_ts now);
 void apply__record_encode(struct codec_writer *w, const struct apply_record *record);
-// Appends the record's attempt to a list of duplicate commits of its id.
-void apply__rival_encode(struct codec_writer *w, const struct apply_record *record);
+// Adds the record to the batch under that kind of key, without its duplicate commits.
+void apply__record_store(struct apply *self, const struct apply_shard *shard, uint8_t kind,
+                         struct txn_id txn, const struct apply_record *record);

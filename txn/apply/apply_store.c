@@ -232,22 +232,11 @@ bool apply__is_old(uint64_t kept_us, struct hlc_ts ended, struct hlc_ts now) {
     return hlc_before(hlc_add_us(ended, kept_us), now);
 }
 
-static bool legacy_outcome(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
-                           struct command_outcome *out) {
-    if (!shard->has_legacy && shard->closed_count == 0) { return false; }
-    const struct slice value = apply__id_get(self, shard, txn, APPLY_ID_OUTCOME);
-    if (value.size == 0) { return false; }
-    if (apply__outcome_decode(value, out) != STATUS_OK) {
-        FATAL("shard %llu: cannot decode an outcome", (unsigned long long)shard->id.v);
-    }
-    return true;
-}
-
 enum status apply__outcome_find(struct apply *self, struct shard_id id, struct txn_id txn,
                                 struct hlc_ts now, struct command_outcome *out) {
     const struct apply_shard *shard = apply__shard(self, id);
     const struct apply__age age = apply__age_of(self, shard, apply__aging(self, shard, now));
-    bool found = legacy_outcome(self, shard, txn, out);
+    bool found = apply__legacy_outcome_find(self, shard, txn, out);
     if (found && apply__is_old(age.kept_us, out->timestamp, age.now)) {
         MARK("apply.outcome_too_old");
         found = false;
@@ -255,22 +244,6 @@ enum status apply__outcome_find(struct apply *self, struct shard_id id, struct t
     return apply__receipts_outcome(apply__receipts_of(self, shard, txn, now), &age, found, out)
                ? STATUS_OK
                : STATUS_NOT_FOUND;
-}
-
-void apply__legacy_outcome_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
-                               const struct command_outcome *outcome) {
-    uint8_t key[APPLY_OUTCOME_KEY_SIZE];
-    struct codec_writer w = codec_rewrite(&self->scratch);
-    codec_put_u8(&w, APPLY_LOCAL_FORMAT);
-    command_outcome_encode(&w, outcome);
-    ASSERT(w.status == STATUS_OK);
-    engine_put(self->batch, ENGINE_LOCAL,
-               apply__space_key(APPLY_LOCAL_OUTCOME, shard->space, txn, key),
-               buf_slice(&self->scratch));
-    if (self->is_resolving) {
-        apply__id_put(self, shard, txn, APPLY_ID_OUTCOME, buf_slice(&self->scratch));
-    }
-    shard->has_legacy = true;
 }
 
 void apply__outcome_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
@@ -289,14 +262,6 @@ enum status apply_outcome(struct apply *self, struct shard_id shard, struct txn_
     const enum status st = apply__outcome_find(self, shard, txn, apply_latest(self, shard), &found);
     if (st == STATUS_OK) { *out = found; }
     return st;
-}
-
-enum status apply__outcome_decode(struct slice value, struct command_outcome *out) {
-    struct codec_reader r;
-    codec_reader_init(&r, value);
-    if (codec_get_u8(&r) != APPLY_LOCAL_FORMAT) { return STATUS_CORRUPT; }
-    const enum status st = command_outcome_decode(&r, out);
-    return st == STATUS_OK ? codec_finish(&r) : st;
 }
 
 void apply__remove_shard(struct apply *self, struct shard_id id) {

@@ -12,7 +12,7 @@
 //   gateway_rate.c   calls that wait for their keyspace's rate limit
 //   gateway_claim.c  keys that interactive transactions claim
 //   gateway_settle.c ids that are to be aborted if no shard knows them
-//   gateway_forget.c records that never got their FORGET
+//   gateway_forget.c watermarks, with gateway_forget_legacy.c
 //   gateway_home.c   what an active-active keyspace refuses
 //   gateway_stock.c  commits that may have to borrow stock rights
 //   gateway_strict.c calls in strict keyspaces, with gateway_tick.c and gateway_revealed.c

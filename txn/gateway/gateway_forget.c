@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds a keyspace's watermark, and sends it to all its shards, or as the FORGET of legacy records.
+// Finds a keyspace's watermark, and sends it to all its shards.
 //
 // A committed record must stay while any participant is still prepared, because that participant's
 // recovery will ask for it. The record does not name the participants, so this logs a resolution
@@ -8,44 +8,21 @@
 // have resolved the transaction.
 //
 // Nothing is retried here: the shards ask again.
-#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/gateway/gateway_txn_internal.h"
 
-enum { BATCHES_MAX = 64, ITEMS_MIN = 16 };  // at most 2 MiB of items
+enum { REQUESTS_MAX = 64 };
 
-struct item {
-    struct txn_id txn;
-    struct txn_attempt attempt;
-};
-
-enum batch_kind {
-    BATCH_WATERMARK,  // for all shards of the keyspace
-    BATCH_FORGETS,    // legacy records of one shard, for one log entry
-};
-
-struct batch {
-    struct batch *next;
-    enum batch_kind kind;
-    struct shard_id shard;
-    uint32_t keyspace;
-    struct hlc_ts newest;  // commit timestamp
-    struct item *items;
-    uint32_t count;
-    uint32_t capacity;
-};
-
-// Exists only while there are batches. It works on the first one.
+// Exists only while there are requests. It works on the first one.
 struct gateway_forget {
     struct router_call call;  // first
-    struct batch *batches;
-    uint32_t batch_count;
+    struct gateway_forget_request *requests;
+    uint32_t request_count;
     bool is_calling;
-    bool is_forgetting;  // the call carries the first batch
-    // The walk over a keyspace's shards, which serves all its batches.
+    bool is_forgetting;  // the call carries the first request's leftovers
+    // The walk over a keyspace's shards, which serves all its requests.
     uint32_t keyspace;        // 0 = there is none
     struct hlc_ts resolved;   // the lowest closed timestamp so far
     struct hlc_ts watermark;  // that this walk delivers; zero = it finds one
@@ -54,65 +31,55 @@ struct gateway_forget {
     struct buf payload;
 };
 
-// --- Batches ---
+// --- Requests ---
 
-static struct batch *batch_with_room(struct gateway_forget *self, enum batch_kind kind,
-                                     struct shard_id shard, uint32_t keyspace) {
-    for (struct batch *it = self->batches; it != NULL; it = it->next) {
-        const bool is_sent = it == self->batches && self->is_calling;
-        const bool has_room =
-            shard_id_equal(it->shard, shard) && it->count < COMMAND_RESOLUTIONS_MAX && !is_sent;
-        if (it->kind == kind && it->keyspace == keyspace && (kind == BATCH_WATERMARK || has_room)) {
-            return it;
-        }
-    }
-    if (self->batch_count == BATCHES_MAX) { return NULL; }
-    struct batch *batch = mem_alloc(sizeof(*batch));
-    batch->kind = kind;
-    batch->shard = shard;
-    batch->keyspace = keyspace;
-    struct batch **link = &self->batches;
-    while (*link != NULL) {
-        link = &(*link)->next;
-    }
-    *link = batch;
-    self->batch_count++;
-    return batch;
+struct gateway_forget_request *gateway__forget_waiting(const struct gateway *self) {
+    const struct gateway_forget *forget = self->forget;
+    if (forget == NULL || forget->requests == NULL) { return NULL; }
+    return forget->is_calling ? forget->requests->next : forget->requests;
 }
 
-// Returns NULL if the request must be dropped.
-static struct batch *batch_for(struct gateway *self, struct shard_id shard, enum batch_kind kind) {
+// Returns 0 if the shard is unknown.
+static uint32_t keyspace_of(const struct gateway *self, struct shard_id shard) {
     const struct shard_descriptor *descriptor = shard_map_by_id(self->config.map, shard);
     const struct slice start = descriptor != NULL ? bytes_slice(descriptor->start) : SLICE_EMPTY;
-    if (self->closing || start.size < SHARD_KEYSPACE_PREFIX_SIZE) { return NULL; }
+    return start.size < SHARD_KEYSPACE_PREFIX_SIZE ? 0 : shard_keyspace_of(start);
+}
+
+struct gateway_forget_request *gateway__forget_add(struct gateway *self, struct shard_id shard) {
+    const uint32_t keyspace = keyspace_of(self, shard);
+    if (self->closing || keyspace == 0) { return NULL; }
     if (self->forget == NULL) {
         self->forget = mem_alloc(sizeof(*self->forget));
         buf_init(&self->forget->payload, COMMAND_PAYLOAD_SIZE_MAX);
     }
-    return batch_with_room(self->forget, kind, shard, shard_keyspace_of(start));
+    if (self->forget->request_count == REQUESTS_MAX) { return NULL; }
+    struct gateway_forget_request *request = mem_alloc(sizeof(*request));
+    request->shard = shard;
+    request->keyspace = keyspace;
+    struct gateway_forget_request **link = &self->forget->requests;
+    while (*link != NULL) {
+        link = &(*link)->next;
+    }
+    *link = request;
+    self->forget->request_count++;
+    return request;
 }
 
 void gateway_raise_watermark(struct gateway *self, struct shard_id shard) {
-    (void)batch_for(self, shard, BATCH_WATERMARK);
-}
-
-void gateway_forget(struct gateway *self, struct shard_id shard, struct txn_id txn,
-                    struct txn_attempt attempt, struct hlc_ts commit) {
-    struct batch *batch = batch_for(self, shard, BATCH_FORGETS);
-    if (batch == NULL) { return; }
-    for (uint32_t i = 0; i < batch->count; i++) {
-        if (txn_id_equal(batch->items[i].txn, txn)) { return; }
+    const uint32_t keyspace = keyspace_of(self, shard);
+    const struct gateway_forget_request *it = self->forget != NULL ? self->forget->requests : NULL;
+    for (; it != NULL; it = it->next) {
+        if (it->leftovers == NULL && it->keyspace == keyspace) { return; }
     }
-    ARRAY_RESERVE(batch->items, batch->count, batch->capacity, ITEMS_MIN);
-    batch->items[batch->count++] = (struct item){txn, attempt};
-    batch->newest = hlc_larger(batch->newest, commit);
+    (void)gateway__forget_add(self, shard);
 }
 
 static void drop_first(struct gateway_forget *self) {
-    struct batch *first = self->batches;
-    self->batches = first->next;
-    self->batch_count--;
-    mem_free(first->items);
+    struct gateway_forget_request *first = self->requests;
+    self->requests = first->next;
+    self->request_count--;
+    mem_free(first->leftovers);
     mem_free(first);
 }
 
@@ -137,16 +104,9 @@ static void on_done(struct router_call *call, const struct router_result *result
 }
 
 // The call fails if the shard's range has changed, so a walk leaves no gap.
-static void send_forgets(struct gateway *gateway, const struct shard_descriptor *shard,
-                         const struct item *items, uint32_t count, struct hlc_ts resolved) {
+static void send_payload(struct gateway *gateway, const struct shard_descriptor *shard,
+                         enum status encoded) {
     struct gateway_forget *self = gateway->forget;
-    struct codec_writer w = codec_rewrite(&self->payload);
-    command_resolve_begin(&w, count);
-    for (uint32_t i = 0; i < count; i++) {
-        command_resolution_encode(&w, &(struct command_resolution){
-                                          items[i].txn, items[i].attempt,
-                                          .decision = COMMAND_DECIDE_FORGET, .commit = resolved});
-    }
     bytes_unref(self->key);
     self->key = bytes_ref(shard->start);
     self->call = (struct router_call){COMMAND_RESOLVE,
@@ -156,15 +116,14 @@ static void send_forgets(struct gateway *gateway, const struct shard_descriptor 
                                       .done = on_done,
                                       .epoch = shard->epoch};
     self->is_calling = true;
-    if (w.status == STATUS_OK) {
+    if (encoded == STATUS_OK) {
         router_start(gateway->config.router, &self->call);
     } else {
-        on_done(&self->call, &(struct router_result){.status = w.status});
+        on_done(&self->call, &(struct router_result){.status = encoded});
     }
 }
 
 static void walk_on(struct gateway *gateway) {
-    static const struct item nothing = {{{1}}, {.number = 1}};  // real attempts are clock values
     struct gateway_forget *self = gateway->forget;
     const struct shard_descriptor *shard =
         shard_map_find(gateway->config.map, bytes_slice(self->next_key));
@@ -178,7 +137,13 @@ static void walk_on(struct gateway *gateway) {
     bytes_unref(self->next_key);
     self->next_key = has_more ? bytes_ref(shard->end) : NULL;
     self->is_forgetting = false;
-    send_forgets(gateway, shard, &nothing, 1, self->watermark);
+    // It names no transaction, since real attempts are clock values.
+    const struct command_resolution item = {
+        {{1}}, {.number = 1}, .decision = COMMAND_DECIDE_FORGET, .commit = self->watermark};
+    struct codec_writer w = codec_rewrite(&self->payload);
+    command_resolve_begin(&w, 1);
+    command_resolution_encode(&w, &item);
+    send_payload(gateway, shard, w.status);
 }
 
 static void begin_walk(struct gateway_forget *self, uint32_t keyspace, struct hlc_ts watermark) {
@@ -193,30 +158,29 @@ static void begin_walk(struct gateway_forget *self, uint32_t keyspace, struct hl
 
 static void step(struct gateway *gateway) {
     struct gateway_forget *self = gateway->forget;
-    const struct batch *batch = self->batches;
-    if (self->keyspace != batch->keyspace) { begin_walk(self, batch->keyspace, HLC_ZERO); }
-    if (self->next_key == NULL && batch->kind == BATCH_WATERMARK && self->watermark.v == 0 &&
+    const struct gateway_forget_request *request = self->requests;
+    if (self->keyspace != request->keyspace) { begin_walk(self, request->keyspace, HLC_ZERO); }
+    if (self->next_key == NULL && request->leftovers == NULL && self->watermark.v == 0 &&
         self->resolved.v != 0) {
-        begin_walk(self, batch->keyspace, self->resolved);
+        begin_walk(self, request->keyspace, self->resolved);
     }
     if (self->next_key != NULL) {
         walk_on(gateway);
         return;
     }
-    if (batch->kind == BATCH_WATERMARK) {
+    if (request->leftovers == NULL) {
         self->keyspace = 0;
         drop_first(self);
         return;
     }
-    const struct shard_descriptor *shard = shard_map_by_id(gateway->config.map, batch->shard);
-    const bool is_resolved =
-        !hlc_before(self->resolved, batch->newest) || MUTANT(FORGETS_UNRESOLVED);
-    if (shard == NULL || !is_resolved) {
+    const struct shard_descriptor *shard = shard_map_by_id(gateway->config.map, request->shard);
+    struct codec_writer w = codec_rewrite(&self->payload);
+    if (shard == NULL || !gateway__leftovers_encode(&w, request->leftovers, self->resolved)) {
         drop_first(self);
         return;
     }
     self->is_forgetting = true;
-    send_forgets(gateway, shard, batch->items, batch->count, batch->newest);
+    send_payload(gateway, shard, w.status);
 }
 
 // --- The gateway's hooks ---
@@ -227,7 +191,7 @@ uint64_t gateway__forget_deadline(const struct gateway *self) {
 
 void gateway__forget_on_time(struct gateway *self) {
     while (self->forget != NULL && !self->forget->is_calling) {
-        (self->forget->batches != NULL ? step : gateway__forget_close)(self);
+        (self->forget->requests != NULL ? step : gateway__forget_close)(self);
     }
 }
 
@@ -235,7 +199,7 @@ void gateway__forget_close(struct gateway *self) {
     struct gateway_forget *forget = self->forget;
     if (forget == NULL) { return; }
     if (forget->is_calling) { router_cancel(self->config.router, &forget->call); }
-    while (forget->batches != NULL) {
+    while (forget->requests != NULL) {
         drop_first(forget);
     }
     bytes_unref(forget->next_key);

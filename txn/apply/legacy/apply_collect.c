@@ -175,16 +175,7 @@ static void collect_later(struct apply *self) {
                                    hlc_add_us(self->largest, COLLECT_DISTANCE_US));
 }
 
-uint32_t apply_collect(struct apply *self, uint32_t count_max) {
-    ASSERT(count_max > 0);
-    mvcc_reader_renew(self->reader);
-    if (self->budget.reader != NULL) { mvcc_reader_renew(self->budget.reader); }
-    miss_cache_tick(self->budget.misses);
-    self->ticks++;
-    for (uint32_t i = 0; i < self->ranged_count; i++) {
-        apply__receipts_expire(self, self->ranged[i]);
-    }
-    apply__write_batch(self);
+uint32_t apply__legacy_collect(struct apply *self, uint32_t count_max) {
     static const uint8_t end[] = {APPLY_LOCAL_TXN + 1};
     static const uint8_t first[] = {APPLY_LOCAL_OUTCOME};
     const bool resumed = self->collect_after.size > 0;

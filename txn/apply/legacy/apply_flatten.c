@@ -238,14 +238,8 @@ static bool copy_some(struct apply *self, struct apply_copy *copy, uint32_t *bud
     return done;
 }
 
-enum apply_flatten_step apply_flatten(struct apply *self, uint32_t count_max, bool has_room) {
-    if (self->flattening.next_name == 0) { recover(self); }
-    if (self->flattening.copy == NULL) { start_next(self, has_room); }
-    struct apply_copy *copy = self->flattening.copy;
-    if (copy == NULL) {
-        return has_room && apply__receipts_fold(self, count_max) ? APPLY_FLATTEN_MORE
-                                                                 : APPLY_FLATTEN_IDLE;
-    }
+static enum apply_flatten_step advance(struct apply *self, struct apply_copy *copy,
+                                       uint32_t count_max, bool has_room) {
     if (copy->is_early && !has_room) {
         discard(self);
         apply__write_batch(self);
@@ -262,4 +256,13 @@ enum apply_flatten_step apply_flatten(struct apply *self, uint32_t count_max, bo
     const bool frees_much = copy->freed_size >= FLUSH_SIZE_MIN;
     finish(self, copy);
     return frees_much ? APPLY_FLATTEN_FLUSH : APPLY_FLATTEN_MORE;
+}
+
+bool apply__legacy_flatten(struct apply *self, uint32_t count_max, bool has_room,
+                           enum apply_flatten_step *out_step) {
+    if (self->flattening.next_name == 0) { recover(self); }
+    if (self->flattening.copy == NULL) { start_next(self, has_room); }
+    if (self->flattening.copy == NULL) { return false; }
+    *out_step = advance(self, self->flattening.copy, count_max, has_room);
+    return true;
 }

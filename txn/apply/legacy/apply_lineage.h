@@ -37,13 +37,6 @@ struct apply_stored {
 struct bytes *apply__lineage_evaluate(const struct bytes *lineage, uint8_t kind, uint64_t kept_us,
                                       const struct apply_stored *stored, uint32_t count);
 
-// --- Inherited spaces (apply_space.c) ---
-
-// Returns whether another shard lists the space that `owner` had in that epoch.
-bool apply__space_is_inherited(const struct apply *self, struct shard_id owner, uint64_t epoch);
-// Clears a space in the batch, unless a shard lists it as closed.
-void apply__space_release(struct apply *self, uint64_t name);
-
 // --- One merge (apply_union.c) ---
 
 struct apply_union {
