@@ -82,16 +82,18 @@ static void add_id(struct fields *self, const char *key, const struct txn_id *id
     if (!txn_id_is_zero(*id)) { add(self, LOG_HEX(key, slice_make(id->v, sizeof(id->v)))); }
 }
 
-static void add_story(struct fields *self, const struct story *story) {
-    if (story->longest.shard.v != 0) { add(self, LOG_U64("shard", story->longest.shard.v)); }
-    if (story->longest.node.v != 0) { add(self, LOG_U64("asked", story->longest.node.v)); }
-    add(self, LOG_U64("attempts", story->attempts));
-    add(self, LOG_STR("waited", command_wait_name(command_waits_longest(&story->waits))));
-    add_id(self, "holder", &story->waits.holder);
+static void add_breakdown(struct fields *self, const struct story *breakdown) {
+    if (breakdown->longest.shard.v != 0) {
+        add(self, LOG_U64("shard", breakdown->longest.shard.v));
+    }
+    if (breakdown->longest.node.v != 0) { add(self, LOG_U64("asked", breakdown->longest.node.v)); }
+    add(self, LOG_U64("attempts", breakdown->attempts));
+    add(self, LOG_STR("waited", command_wait_name(command_waits_longest(&breakdown->waits))));
+    add_id(self, "holder", &breakdown->waits.holder);
     for (enum command_wait cause = 0; cause < COMMAND_WAIT_COUNT; cause++) {
-        if (story->waits.us[cause] < US_PER_MS) { continue; }
+        if (breakdown->waits.us[cause] < US_PER_MS) { continue; }
         (void)snprintf(self->keys[cause], NAME_SIZE, "%s_ms", command_wait_name(cause));
-        add(self, LOG_U64(self->keys[cause], story->waits.us[cause] / US_PER_MS));
+        add(self, LOG_U64(self->keys[cause], breakdown->waits.us[cause] / US_PER_MS));
     }
 }
 
@@ -109,7 +111,7 @@ void data__tell_slow(struct data *self, const struct data_timer *timer,
     if (keyspace.size > 0) { add(&fields, LOG_SLICE("keyspace", keyspace)); }
     add(&fields, LOG_U64("ms", (timer->story.since_ns - timer->began_ns) / NS_PER_MS));
     add(&fields, LOG_STATUS("status", slow->status));
-    add_story(&fields, &timer->story);
+    add_breakdown(&fields, &timer->story);
     add_id(&fields, "txn", &slow->txn);
     if (slow->trace.present) {
         add(&fields, LOG_HEX("trace", slice_make(slow->trace.id, sizeof(slow->trace.id))));

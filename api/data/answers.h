@@ -45,8 +45,8 @@ enum data_settle_step {
     DATA_ASK,
     DATA_SETTLE,
     DATA_CLOSE_KEY,
-    DATA_ASK_RIVAL,
-    DATA_SETTLE_RIVAL
+    DATA_ASK_OTHER,
+    DATA_SETTLE_OTHER
 };
 
 struct data_settle {

@@ -7,7 +7,7 @@
 //        '---------> ASK --- no outcome ---> SETTLE --- prepared meanwhile ---> ASK
 //                                              '--- none of this user ---> SETTLE (private ID)
 //                                                                                 |
-//                   SETTLE_RIVAL <--> ASK_RIVAL <--- reserved ---> CLOSE_KEY <----'
+//                   SETTLE_OTHER <--> ASK_OTHER <--- reserved ---> CLOSE_KEY <----'
 //
 // A commit that meets an abort, or a reservation that is not its user's, goes on with ASK.
 //
@@ -409,12 +409,12 @@ static void on_reserved(struct data_settle *self, struct data *data, struct rout
     struct codec_reader r;
     codec_reader_init(&r, result->payload);
     do {
-        struct command_txn_answer told;
-        if (result->status != STATUS_OK || command_txn_answer_decode(&r, &told) != STATUS_OK) {
+        struct command_txn_answer answer;
+        if (result->status != STATUS_OK || command_txn_answer_decode(&r, &answer) != STATUS_OK) {
             finish_failed(self, call, *result);
             return;
         }
-        if (!told.has_outcome || told.outcome.user != self->asker.user) {
+        if (!answer.has_outcome || answer.outcome.user != self->asker.user) {
             turn_to_settling(self, data, call);
             return;
         }
@@ -423,22 +423,22 @@ static void on_reserved(struct data_settle *self, struct data *data, struct rout
     start_reserving(self, data, call);
 }
 
-// A rival is another user who has reserved the key.
+// If another user has reserved the key, ASK_OTHER and SETTLE_OTHER settle that user's private ID.
 static void on_closed(struct data_settle *self, struct data *data, struct router_call *call,
                       const struct router_result *result) {
     struct codec_reader r;
     codec_reader_init(&r, result->payload);
     do {
-        struct command_txn_answer told;
-        if (result->status != STATUS_OK || command_txn_answer_decode(&r, &told) != STATUS_OK ||
-            !told.has_outcome) {
+        struct command_txn_answer answer;
+        if (result->status != STATUS_OK || command_txn_answer_decode(&r, &answer) != STATUS_OK ||
+            !answer.has_outcome) {
             finish_failed(self, call, *result);
             return;
         }
         self->reservation++;
-        if (is_of_other_user(self, &told.outcome)) {
-            use_id(self, command_id_private(self->txn, told.outcome.user));
-            look_up(self, call, DATA_ASK_RIVAL);
+        if (is_of_other_user(self, &answer.outcome)) {
+            use_id(self, command_id_private(self->txn, answer.outcome.user));
+            look_up(self, call, DATA_ASK_OTHER);
             gateway_start(data->config.gateway, call);
             return;
         }
@@ -446,11 +446,11 @@ static void on_closed(struct data_settle *self, struct data *data, struct router
     start_closing(self, data, call, result);
 }
 
-static void on_rival_asked(struct data_settle *self, struct data *data, struct router_call *call,
+static void on_other_asked(struct data_settle *self, struct data *data, struct router_call *call,
                            const struct router_result *result) {
     struct command_outcome outcome;
     if (is_absent(result)) {
-        self->step = DATA_SETTLE_RIVAL;
+        self->step = DATA_SETTLE_OTHER;
         prepare_settling(self, call, &self->running, 1, 0);
         gateway_start(data->config.gateway, call);
     } else if (!has_outcome(result, &outcome) || outcome.status == STATUS_OK ||
@@ -461,13 +461,13 @@ static void on_rival_asked(struct data_settle *self, struct data *data, struct r
     }
 }
 
-static void on_rival_settled(struct data_settle *self, struct data *data, struct router_call *call,
+static void on_other_settled(struct data_settle *self, struct data *data, struct router_call *call,
                              const struct router_result *result) {
     if (result->status != STATUS_OK) {
         finish_failed(self, call, *result);
         return;
     }
-    look_up(self, call, DATA_ASK_RIVAL);
+    look_up(self, call, DATA_ASK_OTHER);
     gateway_start(data->config.gateway, call);
 }
 
@@ -552,37 +552,37 @@ static void on_asked(struct data_settle *self, struct data *data, struct router_
 static void on_settled(struct data_settle *self, struct data *data, struct router_call *call,
                        struct router_result result) {
     struct codec_reader r;
-    struct command_txn_answer told = {0};
+    struct command_txn_answer answer = {0};
     codec_reader_init(&r, result.payload);
-    if (result.status == STATUS_OK && command_txn_answer_decode(&r, &told) != STATUS_OK) {
+    if (result.status == STATUS_OK && command_txn_answer_decode(&r, &answer) != STATUS_OK) {
         result.status = STATUS_CORRUPT;
     }
     // If any shard has another user's abort, a request in flight may still turn to the private ID.
     const bool may_be_private =
         self->asker.user != 0 && !is_private(self) &&
-        (told.outcome.status == STATUS_CANCELLED || is_hidden(self, &told.outcome));
-    const bool is_aborted = told.outcome.status == STATUS_CANCELLED;
+        (answer.outcome.status == STATUS_CANCELLED || is_hidden(self, &answer.outcome));
+    const bool is_aborted = answer.outcome.status == STATUS_CANCELLED;
     if (result.status != STATUS_OK) {
         finish_failed(self, call, result);
-    } else if (!told.has_outcome) {
+    } else if (!answer.has_outcome) {
         MARK("data.settle.prepared_meanwhile");
         start_request(self, data, call);
-    } else if (told.outcome.status == STATUS_OK && may_be_private && !self->has_asked_again) {
+    } else if (answer.outcome.status == STATUS_OK && may_be_private && !self->has_asked_again) {
         self->has_asked_again = true;  // it may have committed since, and may cover the key
         start_request(self, data, call);
     } else if (may_be_private) {
-        self->aborts_for_all |= is_aborted && told.outcome.user == 0;
+        self->aborts_for_all |= is_aborted && answer.outcome.user == 0;
         use_private_id(self);
         start_settling(self, data, call);
-    } else if ((!is_aborted && !is_foreign_rejection(self, &told.outcome)) ||
+    } else if ((!is_aborted && !is_foreign_rejection(self, &answer.outcome)) ||
                self->asker.user == 0) {
-        finish_with(self, call, result, &told.outcome);
+        finish_with(self, call, result, &answer.outcome);
     } else if (self->asker.is_reader && !self->aborts_for_all) {
         // It may not stop the writers of the key, so their outcome is still open.
         finish(self, call,
                (struct router_result){STATUS_NOT_FOUND, .certificate = result.certificate});
     } else {
-        close_key(self, data, call, &result, &told.outcome);
+        close_key(self, data, call, &result, &answer.outcome);
     }
 }
 
@@ -606,11 +606,11 @@ void data__settle_step(struct data_settle *self, struct data *data, struct route
     case DATA_CLOSE_KEY:
         on_closed(self, data, call, result);
         return;
-    case DATA_ASK_RIVAL:
-        on_rival_asked(self, data, call, result);
+    case DATA_ASK_OTHER:
+        on_other_asked(self, data, call, result);
         return;
-    case DATA_SETTLE_RIVAL:
-        on_rival_settled(self, data, call, result);
+    case DATA_SETTLE_OTHER:
+        on_other_settled(self, data, call, result);
         return;
     case DATA_ASK:
         on_asked(self, data, call, result);

@@ -44,7 +44,7 @@ struct waiter {
     struct router_call call;
     struct buf payload;
     struct command_certificate certificate;  // of the latest read or commit
-    uint64_t turns;                          // as the observer or the line was told
+    uint64_t turns;                          // as last reported to the observer or the line
     bool is_calling;
 };
 
@@ -82,7 +82,7 @@ static void note_stall(const struct waiter *self, bool is_stalled) {
 }
 
 // The new owner may be an earlier copy of a request that waits further back.
-static void tell_line(struct waiter *self) {
+static void notify_line(struct waiter *self) {
     if (self->entry.line == NULL || self->wait.state != LOCK_HELD) { return; }
     self->turns = self->wait.turns;
     for (struct lock_line_entry *it = self->entry.next; it != NULL; it = it->next) {
@@ -302,7 +302,7 @@ static void step(void *ctx) {
     if (self->is_calling || self->stream.is_replaced) { return; }
     take_changes(self);
     if (self->turns != self->wait.turns && self->wait.mine.size == 0) { stream__wake(self); }
-    if (self->turns != self->wait.turns) { tell_line(self); }
+    if (self->turns != self->wait.turns) { notify_line(self); }
     self->wait.turn_ns = lock_line_turn_ns(&self->entry);
     uint64_t wake_ns = UINT64_MAX;
     const struct hlc_ts clock = hlc_peek(node_core_hlc(core), node_core_wall_us(core));

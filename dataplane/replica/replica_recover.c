@@ -110,16 +110,17 @@ bool replica_force_commit(struct replica *self, uint64_t index, uint64_t term) {
 }
 
 // The recovery remains pending until a flush.
-static enum status open_heir(struct replica_table *self, struct shard_id donor,
-                             const struct log_entry *entry, const struct shard_descriptor *to) {
+static enum status open_successor(struct replica_table *self, struct shard_id donor,
+                                  const struct log_entry *entry,
+                                  const struct shard_descriptor *to) {
     const struct node_id node = self->config.self;
     ASSERT(replica_table_find(self, to->id) == NULL);
     replica__split_off(self, donor, entry,
                        &(struct shard_split){to->id, bytes_slice(to->start), node, 1,
                                              .members = {{node, SHARD_VOTER}}});
-    struct replica *heir = replica_table_find(self, to->id);
-    if (heir == NULL) { return STATUS_CORRUPT; }
-    heir->split_unflushed = heir->applied;
+    struct replica *successor = replica_table_find(self, to->id);
+    if (successor == NULL) { return STATUS_CORRUPT; }
+    successor->split_unflushed = successor->applied;
     return STATUS_OK;
 }
 
@@ -142,7 +143,7 @@ enum status replica_donate(struct replica *self, const struct shard_descriptor *
     const struct log_entry entry = {
         .timestamp = now, .closed = self->closed, .ceiling = hlc_larger(now, ceiling_of(self))};
     replica__digest_forget(self);
-    const enum status st = open_heir(self->table, self->descriptor.id, &entry, to);
+    const enum status st = open_successor(self->table, self->descriptor.id, &entry, to);
     leave_state(self);
     return st;
 }
@@ -151,8 +152,9 @@ enum status replica_table_revive(struct replica_table *self, struct shard_id rem
                                  struct hlc_ts latest, struct hlc_ts complete,
                                  const struct shard_descriptor *to) {
     const struct hlc_ts now = {latest.v + 1};
-    return open_heir(self, remnant,
-                     &(struct log_entry){.timestamp = now, .closed = complete, .ceiling = now}, to);
+    return open_successor(self, remnant,
+                          &(struct log_entry){.timestamp = now, .closed = complete, .ceiling = now},
+                          to);
 }
 
 enum status replica_set_aside(struct replica *self) {

@@ -155,16 +155,16 @@ static enum status check_new(const struct command_held *held, const struct comma
 static enum status check_known(const struct command_follower *stored,
                                const struct command_retain *order, struct hlc_ts now) {
     const struct command_follower *next = &order->follower;
-    const bool is_rival = next->process != 0 && next->process != stored->process;
+    const bool is_other_process = next->process != 0 && next->process != stored->process;
     if (!slice_equal(next->start, stored->start) || !slice_equal(next->end, stored->end) ||
         next->effects != stored->effects) {
         return STATUS_INVALID_ARGUMENT;
     }
     if ((next->fence != 0 && next->fence < stored->fence) ||
-        (is_rival && order->action == COMMAND_RETAIN_SAVE)) {
+        (is_other_process && order->action == COMMAND_RETAIN_SAVE)) {
         return STATUS_FAILED_PRECONDITION;
     }
-    if (is_rival && next->fence <= stored->fence && hlc_before(now, stored->leased_until)) {
+    if (is_other_process && next->fence <= stored->fence && hlc_before(now, stored->leased_until)) {
         return STATUS_ALREADY_EXISTS;
     }
     const bool has_started_over = order->until_min.v != 0 && stored->at.v == 0;

@@ -110,8 +110,8 @@ bool apply__receipts_fold(struct apply *self, uint32_t count_max);
 void apply__receipts_load(struct apply *self, struct apply_shard *shard);
 void apply__receipts_unload(struct apply_shard *shard);
 // Returns how many shards other than `except` have inherited the space.
-uint32_t apply__receipts_heirs(const struct apply *self, uint64_t name, struct shard_id except);
-// Returns how many shards on this node share a space of `heir`, including that one.
-uint32_t apply__receipts_sharers(const struct apply *self, uint64_t name, struct shard_id heir);
+uint32_t apply__receipts_users(const struct apply *self, uint64_t name, struct shard_id except);
+// Returns how many shards on this node share a space of `user`, including that one.
+uint32_t apply__receipts_sharers(const struct apply *self, uint64_t name, struct shard_id user);
 // Removes a space's receipts and prepared records in the batch, unless a shard has inherited it.
 void apply__receipts_release(struct apply *self, uint64_t name);

@@ -414,21 +414,21 @@ void apply__receipts_inherit(struct apply *self, const struct apply_shard *from,
     store(self, to);
 }
 
-uint32_t apply__receipts_heirs(const struct apply *self, uint64_t name, struct shard_id except) {
-    uint32_t heirs = 0;
+uint32_t apply__receipts_users(const struct apply *self, uint64_t name, struct shard_id except) {
+    uint32_t count = 0;
     for (uint32_t i = 0; i < self->ranged_count; i++) {
         const struct apply_shard *shard = self->ranged[i];
-        heirs += !shard_id_equal(shard->id, except) && has_inherited(shard, name);
+        count += !shard_id_equal(shard->id, except) && has_inherited(shard, name);
     }
-    return heirs;
+    return count;
 }
 
-uint32_t apply__receipts_sharers(const struct apply *self, uint64_t name, struct shard_id heir) {
-    return 1 + apply__receipts_heirs(self, name, heir);
+uint32_t apply__receipts_sharers(const struct apply *self, uint64_t name, struct shard_id user) {
+    return 1 + apply__receipts_users(self, name, user);
 }
 
 void apply__receipts_release(struct apply *self, uint64_t name) {
-    if (apply__receipts_heirs(self, name, (struct shard_id){0}) > 0) { return; }
+    if (apply__receipts_users(self, name, (struct shard_id){0}) > 0) { return; }
     apply__kind_clear(self, APPLY_LOCAL_RECEIPTS, name, name + 1);
     apply__kind_clear(self, APPLY_LOCAL_PREPARED, name, name + 1);
 }
@@ -465,7 +465,7 @@ void apply__receipts_expire(struct apply *self, struct apply_shard *shard) {
 // Moves and merges leave a shard with ever more spaces, full of duplicates and of the receipts of
 // other shards. It then copies its own receipts out of all of them, as a snapshot would.
 
-// A space stays until its last heir has copied it, so each heir counts only its share. A balanced
+// A space stays until all its shards have copied it, so each one counts only its share. A balanced
 // tree of splits thus stays below one space per shard. Unlike in a shard's size, a space that is
 // listed twice counts twice, because lookups search it twice.
 static bool is_folding(const struct apply *self, struct apply_shard *shard) {
@@ -576,7 +576,7 @@ bool apply__receipts_fold(struct apply *self, uint32_t count_max) {
         struct apply_shard *shard = self->ranged[*position % self->ranged_count];
         if (is_folding(self, shard) && fold_some(self, shard, count_max)) { return true; }
         ++*position;
-        if (shard->receipts.count > INHERITED_MAX) { break; }  // counting the heirs takes time
+        if (shard->receipts.count > INHERITED_MAX) { break; }  // counting the shards takes time
     }
     return false;
 }

@@ -8,10 +8,10 @@
 #include "dataplane/base/mem.h"
 #include "txn/apply/apply_internal.h"
 
-// A space of receipts, which counts in equal parts for its heirs on this node.
+// A space of receipts. The shards on this node that share it after a split divide its size equally.
 struct share {
     uint64_t name;
-    uint32_t heirs;  // 0 ends a list
+    uint32_t shard_count;  // 0 ends a list
 };
 
 struct measure {
@@ -70,14 +70,14 @@ static struct share *shares_of(const struct apply *self, const struct apply_shar
 
 static uint64_t size_of(struct engine *engine, const struct share *shares) {
     uint64_t size = 0;
-    for (const struct share *it = shares; it->heirs > 0; it++) {
+    for (const struct share *it = shares; it->shard_count > 0; it++) {
         uint8_t low[APPLY_SHARD_KEY_SIZE];
         uint8_t high[APPLY_SHARD_KEY_SIZE];
         size += engine_approximate_size(
                     engine, ENGINE_LOCAL,
                     apply__shard_key(APPLY_LOCAL_RECEIPTS, (struct shard_id){it->name}, low),
                     apply__shard_key(APPLY_LOCAL_RECEIPTS, (struct shard_id){it->name + 1}, high)) /
-                it->heirs;
+                it->shard_count;
     }
     return size;
 }

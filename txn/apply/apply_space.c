@@ -89,7 +89,7 @@ void apply__space_load(struct apply *self, struct apply_shard *shard) {
 bool apply__space_is_inherited(const struct apply *self, struct shard_id owner, uint64_t epoch) {
     const uint64_t name = apply__space_name(owner, epoch);
     return apply__legacy_space_is_listed(self, name, owner) ||
-           apply__receipts_heirs(self, name, owner) > 0;
+           apply__receipts_users(self, name, owner) > 0;
 }
 
 void apply__space_close(struct apply *self, struct apply_shard *shard) {

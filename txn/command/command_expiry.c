@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// An expiry follows its put: u8 MARK + kind | varint. No mutation begins with such a byte, so a
-// node of an older release calls the commit corrupt and never keeps the key forever. Cut off, it
-// leaves the bytes of the plain put.
+// An expiry follows its put: u8 MARK + kind | varint. No mutation begins with such a byte, so it
+// needs no flag. Without it, the bytes are those of the plain put.
 #include "txn/command/command_expiry.h"
 
 #include "txn/command/command_internal.h"

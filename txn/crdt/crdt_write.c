@@ -32,7 +32,7 @@ static struct crdt_share own_share(const struct crdt *self, const struct crdt_wr
     return exists ? self->shares[at] : fresh;
 }
 
-static int64_t loan_size(const struct crdt *self, const struct crdt_write *write) {
+static int64_t transfer_size(const struct crdt *self, const struct crdt_write *write) {
     const int64_t rights = crdt_rights(self, write->home, write->merge.inherited);
     const int64_t wanted = write->merge.amount > rights / 2 ? write->merge.amount : rights / 2;
     return wanted < rights ? wanted : rights;
@@ -44,7 +44,7 @@ static void change_share(const struct crdt *self, const struct crdt_write *write
     share->ts = hlc_larger(share->ts, write->ts);
     share->base_ts = hlc_smaller(share->base_ts, (struct hlc_ts){write->ts.v - 1});
     if (merge->home_op == COMMAND_HOME_LOAN) {
-        share->amounts[merge->homes] += loan_size(self, write);
+        share->amounts[merge->homes] += transfer_size(self, write);
         return;
     }
     share->amounts[write->home] += merge->amount;
@@ -143,7 +143,7 @@ static enum status check_rights(const struct crdt *self, const struct crdt_write
                                                                        : STATUS_CONDITION_FAILED;
     }
     if (crdt_sum_after(self, merge) < 0) { return STATUS_CONDITION_FAILED; }
-    // An heir's rights can look negative to a gateway with an old catalog.
+    // A gateway with an old catalog omits inherited rights, so the rest can look negative.
     if (merge->amount >= 0 || rights + merge->amount >= 0) { return STATUS_OK; }
     return merge->home_op == COMMAND_HOME_STOCK ? STATUS_ABORTED_RETRY : STATUS_CONDITION_FAILED;
 }

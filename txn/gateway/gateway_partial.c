@@ -88,11 +88,11 @@ bool gateway_partial_tolerates(const struct router_result *result) {
 
 void gateway__describe_failure(const struct router_call *call, uint32_t lock_us,
                                const struct router_result *result, char out[GATEWAY_TEXT_SIZE]) {
-    const struct story *story = call->story;
+    const struct story *breakdown = call->story;
     const char *cause = status_text(result->status);
     if (result->status == STATUS_DEADLINE_EXCEEDED) {
-        const bool locked = story != NULL && (story->cause == COMMAND_WAIT_LOCK ||
-                                              story->waits.us[COMMAND_WAIT_LOCK] > lock_us);
+        const bool locked = breakdown != NULL && (breakdown->cause == COMMAND_WAIT_LOCK ||
+                                                  breakdown->waits.us[COMMAND_WAIT_LOCK] > lock_us);
         cause = locked ? "an unresolved transaction holds a lock"
                        : "no replica could serve the read in time";
     }

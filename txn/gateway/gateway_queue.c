@@ -184,7 +184,7 @@ static void begin_wait(struct gateway_ticket *ticket, uint64_t now_ns) {
 }
 
 static void end_wait(struct gateway_ticket *ticket, uint64_t now_ns) {
-    struct story *story = ticket->call->story;
+    struct story *breakdown = ticket->call->story;
     DL_DELETE(ticket->gateway->queue.waiters, ticket);
     ticket->gateway->stats.queued--;
     if (ticket->set.state == GATEWAY_KEYS_WAITING) { release_keys(ticket); }
@@ -192,9 +192,11 @@ static void end_wait(struct gateway_ticket *ticket, uint64_t now_ns) {
     ticket->started_ns = now_ns;
     set_timer(ticket, TIMER_AT_ONCE);
     metrics_observe(METRIC_lock_wait_duration_seconds, NULL, now_ns - ticket->set.arrived_ns);
-    if (story != NULL) { story->place = (struct story_place){.shard = contended_shard(ticket)}; }
-    story_holder(story, ticket->conflict.txn);
-    story_turn(story, now_ns, COMMAND_WAIT_NODE);
+    if (breakdown != NULL) {
+        breakdown->place = (struct story_place){.shard = contended_shard(ticket)};
+    }
+    story_holder(breakdown, ticket->conflict.txn);
+    story_turn(breakdown, now_ns, COMMAND_WAIT_NODE);
 }
 
 static void wake_waiters(void *ctx) {

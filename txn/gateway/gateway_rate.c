@@ -168,7 +168,7 @@ static void on_toll_timer(void *ctx) {
     decide(bucket, toll);
 }
 
-static uint64_t patience_ns(const struct gateway_toll *toll, uint64_t now_ns) {
+static uint64_t wait_ns_max(const struct gateway_toll *toll, uint64_t now_ns) {
     uint64_t rest_ns = left_ns(toll, now_ns);
     if (toll->mode == GATEWAY_RATE_ONGOING) { rest_ns -= min_u64(rest_ns, RESERVE_NS); }
     return min_u64(rest_ns / 2, WAIT_NS_MAX);
@@ -179,7 +179,7 @@ void gateway_rate_enter(struct gateway *self, struct gateway_toll *toll) {
     struct gateway_bucket *bucket = find(self, toll->keyspace);
     ASSERT(bucket != NULL);
     const uint64_t owed_ns = refill(bucket);
-    const uint64_t wait_ns = patience_ns(toll, bucket->refilled_ns);
+    const uint64_t wait_ns = wait_ns_max(toll, bucket->refilled_ns);
     // Ongoing work goes first, because a transaction that waits is more likely to conflict.
     if (toll->mode == GATEWAY_RATE_URGENT ||
         (toll->mode == GATEWAY_RATE_ONGOING && owed_ns < WAIT_NS_MAX / 2) ||

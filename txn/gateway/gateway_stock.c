@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs a commit that changes stocks (struct gateway_sale). If its home lacks the rights, it
-// alternates between reading the stocks and asking other homes, until the rights arrive or its
-// patience ends.
+// Runs a commit that changes stocks. If its home lacks the rights for a decrement, it alternates
+// between reading the stocks and asking other homes to transfer rights. It stops once they have
+// arrived, or it times out.
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -12,7 +12,7 @@
 #include "txn/crdt/crdt.h"
 #include "txn/gateway/gateway_internal.h"
 
-enum { POLL_NS = 20000000, ASK_AGAIN_NS = 100000000, PATIENCE_NS = 1000000000, ROUND_TRIPS = 3 };
+enum { POLL_NS = 20000000, ASK_AGAIN_NS = 100000000, TIMEOUT_NS_MIN = 1000000000, ROUND_TRIPS = 3 };
 enum { STOCKS_MAX = 256 };  // that a commit borrows for at once
 
 // A withdrawal; the key is in the client's payload.
@@ -27,6 +27,7 @@ enum stock_step {
     STOCK_REPORT,  // reads the stock whose bound has failed
 };
 
+// The state of one such commit.
 struct gateway_sale {
     struct router_call inner;  // first
     struct gateway *gateway;
@@ -129,8 +130,8 @@ static bool select_all(struct gateway_sale *self, struct slice first) {
 // Leaves half of the client's time for the final attempt.
 static bool is_out_of_time(const struct gateway_sale *self) {
     const uint64_t left_ns = max_u64(self->call->deadline_ns, self->short_ns) - self->short_ns;
-    const uint64_t patience_ns = max_u64(PATIENCE_NS, ROUND_TRIPS * self->round_trip_ns);
-    return gateway__now(self->gateway) - self->short_ns >= min_u64(patience_ns, left_ns / 2);
+    const uint64_t timeout_ns = max_u64(TIMEOUT_NS_MIN, ROUND_TRIPS * self->round_trip_ns);
+    return gateway__now(self->gateway) - self->short_ns >= min_u64(timeout_ns, left_ns / 2);
 }
 
 // Returns the rights of the other homes. If some are needed, it asks for them, and counts only the
@@ -146,9 +147,9 @@ static int64_t ask_lenders(struct gateway_sale *self, const struct crdt *stock, 
         const int64_t rights = crdt_rights(stock, lender, homes.inherited[lender]);
         if (lender == own || rights <= 0) { continue; }
         if (needed > 0) {
-            const struct gateway_loan loan = {key, homes.keyspaces[i], needed,
-                                              crdt_given(stock, lender, own)};
-            const uint64_t round_trip_ns = config->borrow(config->ctx, &loan);
+            const struct gateway_loan request = {key, homes.keyspaces[i], needed,
+                                                 crdt_given(stock, lender, own)};
+            const uint64_t round_trip_ns = config->borrow(config->ctx, &request);
             self->round_trip_ns = max_u64(self->round_trip_ns, round_trip_ns);
             if (round_trip_ns == 0) { continue; }
         }
@@ -173,7 +174,7 @@ static void borrow(struct gateway_sale *self, struct codec_reader *rows) {
     const bool asks = now_ns >= self->ask_ns;
     bool waits = false;
     const struct shard_homes homes = homes_of(self);
-    // Loans to a home that has an heir would go to the heir.
+    // Once another home has inherited this one's rights, that home would get the transfers.
     self->is_final = is_out_of_time(self) || shard_home_has_heir(&homes, own);
     for (uint32_t i = 0; i < self->item_count && !self->is_final; i++) {
         const struct decrement *item = &self->items[i];
@@ -332,24 +333,24 @@ static void on_timer(void *ctx) {
 // --- Entry points ---
 
 void gateway__sale_start(struct gateway *self, struct router_call *call) {
-    struct gateway_sale *sale = mem_alloc(sizeof(*sale));
-    *sale = (struct gateway_sale){
-        .gateway = self, .call = call, .timer = {.fire = on_timer, .ctx = sale}};
-    buf_init(&sale->payload, SHARD_COMMIT_SIZE_MAX + command_commit_extra_size(call->payload));
-    DL_APPEND(self->sales, sale);
+    struct gateway_sale *commit = mem_alloc(sizeof(*commit));
+    *commit = (struct gateway_sale){
+        .gateway = self, .call = call, .timer = {.fire = on_timer, .ctx = commit}};
+    buf_init(&commit->payload, SHARD_COMMIT_SIZE_MAX + command_commit_extra_size(call->payload));
+    DL_APPEND(self->sales, commit);
     call->id = GATEWAY_ID_SALE;
-    start_commit(sale);
+    start_commit(commit);
 }
 
 void gateway__sale_cancel(struct gateway *self, struct router_call *call) {
-    struct gateway_sale *sale;
-    LL_SEARCH_SCALAR(self->sales, sale, call, call);
-    ASSERT(sale != NULL);
-    sale->is_canceled = true;
-    if (sale->is_calling) {
-        gateway_cancel(self, &sale->inner);
+    struct gateway_sale *commit;
+    LL_SEARCH_SCALAR(self->sales, commit, call, call);
+    ASSERT(commit != NULL);
+    commit->is_canceled = true;
+    if (commit->is_calling) {
+        gateway_cancel(self, &commit->inner);
     } else {
-        give_up(sale);
+        give_up(commit);
     }
 }
 

@@ -73,10 +73,10 @@ static void fail(struct gateway_strict_call *self, enum status status, struct sl
 }
 
 static void note_wait(const struct gateway_strict_call *self) {
-    struct story *story = self->call->story;
-    if (story == NULL) { return; }
-    story_turn(story, gateway__now(self->gateway), COMMAND_WAIT_PEER);
-    story->place = gateway__tick_place(&self->tick);
+    struct story *breakdown = self->call->story;
+    if (breakdown == NULL) { return; }
+    story_turn(breakdown, gateway__now(self->gateway), COMMAND_WAIT_PEER);
+    breakdown->place = gateway__tick_place(&self->tick);
 }
 
 // --- Publication ---

@@ -31,8 +31,8 @@ void homes_destroy(struct homes *self) {
     while (self->receivers != NULL) {
         homes__receiver_destroy(self->receivers);
     }
-    while (self->loans != NULL) {
-        homes__loan_destroy(self->loans);
+    while (self->transfers != NULL) {
+        homes__transfer_destroy(self->transfers);
     }
     ASSERT(self->stats.sending_size == 0);
     ASSERT(self->stats.receiving_size == 0);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // homes.h - replication between the homes of active-active keyspaces, as far as one node runs it.
 // Invariants: all durable state is in the homes; any sender or receiver may stop at any time.
-// Ownership:  owns its senders, receivers and loans.
+// Ownership:  owns its senders, receivers and transfers.
 // Thread:     the shard loop.
 // See:        docs/internals/protocols/active-active.md
 #pragma once
@@ -41,7 +41,7 @@ struct homes_stats {
     uint64_t keys;            // in those
     uint64_t scans;           // started by its receivers
     uint64_t sent_bytes;      // by its senders
-    uint64_t loans;           // of stock rights to other homes
+    uint64_t transfers;       // of stock rights to other homes
     uint64_t sending_size;    // bytes of the pages that its senders hold now
     uint64_t receiving_size;  // and its receivers
 };
@@ -78,4 +78,4 @@ void homes_ensure_receiver(struct homes *self, uint32_t keyspace);
 // Takes a PEER_HOMES. STATUS_CORRUPT.
 NODISCARD enum status homes_on_message(struct homes *self, struct node_id from, struct slice body);
 // As `borrow` in gateway_config.
-uint64_t homes_borrow(struct homes *self, const struct gateway_loan *loan);
+uint64_t homes_borrow(struct homes *self, const struct gateway_loan *request);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// homes_internal.h - what senders, receivers and loans share.
+// homes_internal.h - what senders, receivers and transfers share.
 // Invariants: callbacks and messages only record what happened; timers act on it.
 // Ownership:  as homes.h.
 // Thread:     the shard loop.
@@ -119,7 +119,7 @@ struct homes {
     struct heap *timers;
     struct homes_sender *senders;      // by session
     struct homes_receiver *receivers;  // by keyspace
-    struct homes_loan *loans;
+    struct homes_transfer *transfers;
     struct buf scratch;
     struct homes_stats stats;
 };
@@ -176,9 +176,9 @@ void homes__call_retry(struct homes_call *self);
 void homes__call_retain(struct homes_call *self, struct slice user_key,
                         const struct command_retain *order);
 
-// homes_loan.c
+// homes_transfer.c
 void homes__on_borrow(struct homes *self, const struct homes_message *message);
-void homes__loan_destroy(struct homes_loan *self);
+void homes__transfer_destroy(struct homes_transfer *self);
 
 // --- Senders ---
 // One session that sends a home's data to the receiver of another.

@@ -1,47 +1,52 @@
 // SPDX-License-Identifier: Apache-2.0
-// Lends stock rights. A request gets no reply: the loan is a commit, and replicates like any other.
+// Transfers stock rights to a home that asks for them. A request gets no reply: the transfer is a
+// commit, and replicates like any other.
 #include "dataplane/base/minmax.h"
 #include "txn/homes/homes_internal.h"
 
-enum { LOANS_MAX = 256 };
+enum { TRANSFERS_MAX = 256 };
 
-struct homes_loan {
-    struct homes_loan *prev, *next;
+struct homes_transfer {
+    struct homes_transfer *prev, *next;
     struct homes_call call;
     struct timer timer;
     uint32_t borrower;
 };
 
-uint64_t homes_borrow(struct homes *self, const struct gateway_loan *loan) {
-    const struct slice key = shard_user_key(loan->key);
-    const struct node_id node = homes__choose_node(self, loan->lender, key, (struct node_id){0});
+uint64_t homes_borrow(struct homes *self, const struct gateway_loan *request) {
+    const struct slice key = shard_user_key(request->key);
+    const struct node_id node = homes__choose_node(self, request->lender, key, (struct node_id){0});
     if (node.v == 0) { return 0; }
     homes__send(self, node,
-                &(struct homes_message){HOMES_BORROW, loan->lender, shard_keyspace_of(loan->key),
-                                        .borrow = {key, loan->needed, loan->received}});
+                &(struct homes_message){HOMES_BORROW, request->lender,
+                                        shard_keyspace_of(request->key),
+                                        .borrow = {key, request->needed, request->received}});
     return max_u64(homes__round_trip_ns(self, node), 1);
 }
 
-void homes__loan_destroy(struct homes_loan *self) {
+void homes__transfer_destroy(struct homes_transfer *self) {
     struct homes *homes = self->call.homes;
-    DL_DELETE(homes->loans, self);
+    DL_DELETE(homes->transfers, self);
     homes__call_deinit(&self->call);
     timer_stop(homes->timers, &self->timer);
     mem_free(self);
 }
 
-static void on_lent(void *ctx) {
-    struct homes_loan *self = ctx;
-    self->call.homes->stats.loans += self->call.status == STATUS_OK;
-    homes__loan_destroy(self);
+static void on_committed(void *ctx) {
+    struct homes_transfer *self = ctx;
+    self->call.homes->stats.transfers += self->call.status == STATUS_OK;
+    homes__transfer_destroy(self);
 }
 
 static bool may_start(const struct homes *self, struct slice key, uint32_t borrower) {
     uint32_t count = 0;
-    for (const struct homes_loan *loan = self->loans; loan != NULL; loan = loan->next, count++) {
-        if (loan->borrower == borrower && slice_equal(loan->call.call.key, key)) { return false; }
+    for (const struct homes_transfer *transfer = self->transfers; transfer != NULL;
+         transfer = transfer->next, count++) {
+        if (transfer->borrower == borrower && slice_equal(transfer->call.call.key, key)) {
+            return false;
+        }
     }
-    return count < LOANS_MAX;
+    return count < TRANSFERS_MAX;
 }
 
 void homes__on_borrow(struct homes *self, const struct homes_message *message) {
@@ -61,11 +66,11 @@ void homes__on_borrow(struct homes *self, const struct homes_message *message) {
         COMMAND_MERGE, shard_full_key(message->source, message->borrow.key, key),
         .value = buf_slice(&self->scratch)};
     if (w.status != STATUS_OK || !may_start(self, mutation.key, message->target)) { return; }
-    struct homes_loan *loan = mem_alloc(sizeof(*loan));
-    *loan =
-        (struct homes_loan){.timer = {.fire = on_lent, .ctx = loan}, .borrower = message->target};
-    DL_APPEND(self->loans, loan);
-    homes__call_init(&loan->call, self, &loan->timer, message->source);
-    homes__call_commit(&loan->call,
+    struct homes_transfer *transfer = mem_alloc(sizeof(*transfer));
+    *transfer = (struct homes_transfer){.timer = {.fire = on_committed, .ctx = transfer},
+                                        .borrower = message->target};
+    DL_APPEND(self->transfers, transfer);
+    homes__call_init(&transfer->call, self, &transfer->timer, message->source);
+    homes__call_commit(&transfer->call,
                        (struct command_commit){.mutation_count = 1, .mutations = &mutation});
 }

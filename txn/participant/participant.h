@@ -70,7 +70,7 @@ struct participant_config {
     uint64_t recovery_after_us;  // 0 = PARTICIPANT_RECOVERY_AFTER_US
     uint32_t waits_max;          // requests in the waiting room; 0 = PARTICIPANT_WAITS_MAX
     struct trace *trace;         // may be NULL
-    bool tells_waits;            // an answer to another node that took long says why
+    bool tells_waits;            // a slow response to another node lists its waits
     struct heat *heat;           // may be NULL
     // The point reads of a turn become one job if there are at least this many; 0 = never.
     uint32_t read_offload_min;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Answers requests that meet a fence. The log decides what a fence refuses; the leader checks first
-// only to keep retries out of it. No refusal is certified, since none leaves a record.
+// only to keep retries out of it. A rejection is not logged, so it carries no commit
+// certificate.
 #include "dataplane/shard/shard_keyspace.h"
 #include "txn/participant/participant_internal.h"
 

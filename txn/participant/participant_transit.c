@@ -13,15 +13,15 @@ struct participant_transit participant_transit_send(const struct env *env, struc
 }
 
 uint64_t participant_transit_until_ns(struct participant_transit *self, const struct env *env,
-                                      uint64_t patience_ns) {
+                                      uint64_t timeout_ns) {
     if (self->hop.v == 0) { return 0; }
     // The message stays on its link if a detour begins or ends.
     const struct env_queue queue = env_queue(env, self->hop, true);
-    if (queue.hop.v == 0 || queue.idle_ns >= patience_ns) { return 0; }
+    if (queue.hop.v == 0 || queue.idle_ns >= timeout_ns) { return 0; }
     const bool is_waiting = queue.waiting > queue.added - self->end;
     // If it left since the last check, its end may still be in the network.
     if (is_waiting || self->was_waiting) {
-        self->until_ns = env_now(env) + patience_ns - queue.idle_ns;
+        self->until_ns = env_now(env) + timeout_ns - queue.idle_ns;
     }
     // A probe would overtake that end on another route, so it gets as long again as the rest took.
     if (self->was_waiting && !is_waiting &&

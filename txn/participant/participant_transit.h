@@ -30,7 +30,7 @@ struct participant_transit {
 // Sends a message, and follows it if it is large.
 struct participant_transit participant_transit_send(const struct env *env, struct node_id peer,
                                                     enum peer_message_type type, struct slice body);
-// Returns the time until which a copy is useless: `patience_ns` after the last progress, or longer
+// Returns the time until which a copy is useless: `timeout_ns` after the last progress, or longer
 // if the route has changed.
 uint64_t participant_transit_until_ns(struct participant_transit *self, const struct env *env,
-                                      uint64_t patience_ns);
+                                      uint64_t timeout_ns);

@@ -2,9 +2,9 @@
 // Only one wait is open at a time, so a typical call needs no extra clock reads: the cause changes
 // where the time is already known, and the caller closes the last wait.
 //
-// The gateway sees only silence while another node works. That node's answer says what it waited
-// for, also when it comes after the attempt was given up; meanwhile the gateway has asked others
-// for the leader, so that time is explained too.
+// While another node works, the gateway only knows that it waits for a peer. That node's response
+// lists its own waits, which then replace this one. The response may arrive after its attempt has
+// timed out and the gateway has asked other nodes for the leader. That time is reassigned too.
 #include "txn/participant/story.h"
 
 enum { NS_PER_US = 1000 };
@@ -33,7 +33,7 @@ static uint32_t move(struct command_waits *self, enum command_wait from, enum co
 void story_explain(struct story *self, uint64_t now_ns, const struct command_waits *there) {
     if (self == NULL) { return; }
     story_turn(self, now_ns, self->cause);
-    // The other node's own work stays a wait for that peer.
+    // The time that the other node spent working still counts as a wait for that peer.
     for (enum command_wait cause = COMMAND_WAIT_LOCK; cause < COMMAND_WAIT_COUNT; cause++) {
         const uint32_t left = move(&self->waits, COMMAND_WAIT_PEER, cause, there->us[cause]);
         (void)move(&self->waits, COMMAND_WAIT_LEADER, cause, left);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// story.h - a request's latency breakdown.
+// story.h - a request's latency breakdown: how long it waited for each cause.
 // Invariants: the time from the beginning to since_ns is in `waits`, each moment under one cause;
 //             it is only diagnostic.
 // Ownership:  the caller's, until its call is done. Every function takes NULL, and does nothing.
@@ -26,18 +26,19 @@ struct story {
     uint64_t longest_ns;
 };
 
-// Ends the present wait, and begins one for `next`.
+// Ends the current wait, and starts one with the cause `next`.
 void story_turn(struct story *self, uint64_t now_ns, enum command_wait next);
 // Changes the cause of the current wait, without reading the clock.
 static inline void story_blame(struct story *self, enum command_wait cause) {
     if (self != NULL) { self->cause = cause; }
 }
+// Records the transaction whose lock the request waits for.
 static inline void story_holder(struct story *self, struct txn_id holder) {
     if (self != NULL) { self->waits.holder = holder; }
 }
 // Attributes the time spent waiting for a peer to the causes that it reports.
 void story_explain(struct story *self, uint64_t now_ns, const struct command_waits *there);
-// The silent nodes were replaced: the time spent on them was a wait for a leader.
+// Reassigns the time spent on unresponsive peers to the wait for a leader, once another node leads.
 void story_superseded(struct story *self);
 
 // Starts the breakdown of a subrequest as a copy of its parent's. Returns it, or NULL without one.

@@ -3,26 +3,26 @@
 #include "txn/router/router_internal.h"
 
 void router__note_attempt(struct router_slot *slot, uint64_t now_ns) {
-    struct story *story = slot->call->story;
-    if (story == NULL) { return; }
+    struct story *breakdown = slot->call->story;
+    if (breakdown == NULL) { return; }
     const bool here = node_id_equal(slot->target, slot->router->config.self);
-    story_turn(story, now_ns, here ? COMMAND_WAIT_NODE : COMMAND_WAIT_PEER);
-    story->place = (struct story_place){slot->shard, slot->target};
-    story->attempts += slot->target.v != 0;
+    story_turn(breakdown, now_ns, here ? COMMAND_WAIT_NODE : COMMAND_WAIT_PEER);
+    breakdown->place = (struct story_place){slot->shard, slot->target};
+    breakdown->attempts += slot->target.v != 0;
 }
 
 void router__note_answer(struct router_slot *slot, struct node_id from,
                          const struct command_response *response) {
-    struct story *story = slot->call->story;
-    if (story == NULL) { return; }
+    struct story *breakdown = slot->call->story;
+    if (breakdown == NULL) { return; }
     const bool leads = response->certificate.method != COMMAND_METHOD_NONE ||
                        node_id_equal(response->leader, from);
     if (leads && slot->silent.v != 0) {
-        if (!node_id_equal(slot->silent, from)) { story_superseded(story); }
+        if (!node_id_equal(slot->silent, from)) { story_superseded(breakdown); }
         slot->silent = (struct node_id){0};
     }
     if (command_waits_us(&response->waits) > 0) {
-        story_explain(story, router__now(slot->router), &response->waits);
+        story_explain(breakdown, router__now(slot->router), &response->waits);
     }
 }
 

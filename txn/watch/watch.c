@@ -86,7 +86,6 @@ static bool lacks_history(const struct watch *self) {
     return false;
 }
 
-// A replica of an older version names no start, so the watch opens and is too old.
 static void seek_oldest(struct watch *self) {
     if (hlc_before(self->origin, self->retained)) {
         self->origin = self->retained;

@@ -16,8 +16,8 @@ enum {
     SHARED_LAG_US = 1000000,  // a cursor does not wait for a source that is further behind it
     SWEEP_NS = 1000000000,
     FLOOR_TIMEOUT_NS = 2000000000,
-    PATIENCE_NS = 1000000000,  // with a consumer that leaves a batch waiting
-    PATIENCE_NS_FULL = 50000000,
+    CONSUMER_TIMEOUT_NS = 1000000000,  // with a consumer that leaves a batch waiting
+    CONSUMER_TIMEOUT_NS_FULL = 50000000,
 };
 
 struct range {
@@ -148,12 +148,12 @@ struct census {
 
 static void detach_slow(struct etcd_source *source, bool is_full, struct census *census) {
     const uint64_t now_ns = etcd_now(source->hub->etcd);
-    const uint64_t patience_ns = is_full ? PATIENCE_NS_FULL : PATIENCE_NS;
+    const uint64_t timeout_ns = is_full ? CONSUMER_TIMEOUT_NS_FULL : CONSUMER_TIMEOUT_NS;
     const bool is_stuck = is_full && (source->watch == NULL || watch_is_stalled(source->watch));
     for (uint32_t i = source->count; i > 0; i--) {
         struct etcd_cursor *cursor = source->cursors[i - 1];
         if (cursor->count == 0) { continue; }
-        if (is_stuck || (cursor->offered_ns != 0 && now_ns - cursor->offered_ns > patience_ns)) {
+        if (is_stuck || (cursor->offered_ns != 0 && now_ns - cursor->offered_ns > timeout_ns)) {
             etcd__cursor_detach(cursor);
         } else if (etcd__cursor_has_batch(cursor)) {
             census->has_batch = true;

@@ -10,7 +10,7 @@
 
 #define ROUND_NS       (1000 * ETCD_MS)
 #define FIRST_ROUND_NS (125 * ETCD_MS)  // so that even a short-lived keeper advances the clock
-#define SURVEY_NS      (250 * ETCD_MS)
+#define REFRESH_NS     (250 * ETCD_MS)
 #define PAGE_NS_MAX    (128 * ETCD_ATTEMPT_NS)
 enum { EXPIRIES_MAX = 32, SLOW_EXPIRIES_MAX = 16, QUEUE_PAGE_ROWS = 128 };
 _Static_assert(ROUND_NS < ETCD_LEASE_LEAD_MS * ETCD_MS, "a healthy clock never pauses");
@@ -313,14 +313,14 @@ static struct duty *duty_take(struct duty **list, uint32_t keyspace) {
     return found;
 }
 
-static void on_survey(void *ctx) {
+static void refresh_duties(void *ctx) {
     struct etcd *etcd = ctx;
     struct etcd_keeper *self = etcd->keeper;
     struct duty *former = self->duties;
     struct duty **tail = &self->duties;
     const struct shard_descriptor *shard = first_shard_from(etcd, SHARD_RECORD_TAG << 24);
     timer_by(etcd->config.timers, &self->timer,
-             etcd_now(etcd) + (shard != NULL ? SURVEY_NS : ROUND_NS));
+             etcd_now(etcd) + (shard != NULL ? REFRESH_NS : ROUND_NS));
     while (shard != NULL) {
         const uint32_t keyspace = shard_keyspace_of(bytes_slice(shard->start));
         if (is_keeper(&etcd->config, shard->id, keyspace)) {
@@ -342,8 +342,8 @@ bool etcd__is_keeper(const struct etcd *etcd, uint32_t keyspace) {
 
 void etcd__keeper_create(struct etcd *etcd) {
     etcd->keeper = mem_alloc(sizeof(*etcd->keeper));
-    etcd->keeper->timer = (struct timer){.fire = on_survey, .ctx = etcd};
-    timer_by(etcd->config.timers, &etcd->keeper->timer, etcd_now(etcd) + SURVEY_NS);
+    etcd->keeper->timer = (struct timer){.fire = refresh_duties, .ctx = etcd};
+    timer_by(etcd->config.timers, &etcd->keeper->timer, etcd_now(etcd) + REFRESH_NS);
 }
 
 void etcd__keeper_destroy(struct etcd *etcd) {

@@ -54,7 +54,7 @@ static struct hlc_ts clock_of(const struct etcd *etcd) {
     return hlc_peek(etcd->config.hlc, 0);
 }
 
-// A floor could lie below writes that passed before the claims. The clock has heard of them all.
+// Reads at the current time, to see all commits made before the keys were claimed.
 static void read_again(void *ctx) {
     struct etcd_claims *self = ctx;
     struct etcd_op *op = &self->run->op;

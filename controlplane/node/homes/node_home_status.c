@@ -247,5 +247,5 @@ void node_home_status_publish(struct node_core *core) {
     metrics_set(METRIC_home_keys_total, NULL, (int64_t)stats.keys);
     metrics_set(METRIC_home_scans_total, NULL, (int64_t)stats.scans);
     metrics_set(METRIC_home_sent_bytes_total, NULL, (int64_t)stats.sent_bytes);
-    metrics_set(METRIC_home_stock_transfers_total, NULL, (int64_t)stats.loans);
+    metrics_set(METRIC_home_stock_transfers_total, NULL, (int64_t)stats.transfers);
 }

@@ -49,7 +49,7 @@ bool apply__record_is_dead(uint64_t kept_us, const struct apply_record *record, 
 bool apply__is_unforgotten(const struct apply__age *age, struct slice value,
                            struct apply_unforgotten *out);
 // Appends the record's attempt to a list of duplicate commits of its id.
-void apply__rival_encode(struct codec_writer *w, const struct apply_record *record);
+void apply__duplicate_encode(struct codec_writer *w, const struct apply_record *record);
 
 // --- Closed spaces (apply_legacy_space.c) ---
 

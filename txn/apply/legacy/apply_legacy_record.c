@@ -79,7 +79,7 @@ bool apply__legacy_is_expired(const struct apply__age *age, uint8_t kind, struct
     return apply__record_is_dead(age->kept_us, &record, age->now);
 }
 
-static struct hlc_ts newest_rival(const struct apply_record *record) {
+static struct hlc_ts newest_duplicate(const struct apply_record *record) {
     struct hlc_ts newest = HLC_ZERO;
     for (size_t end = APPLY_RIVAL_SIZE; end <= record->rivals.size; end += APPLY_RIVAL_SIZE) {
         const uint64_t commit = codec_load_u64(record->rivals.data + end - sizeof(commit));
@@ -94,7 +94,7 @@ bool apply__is_unforgotten(const struct apply__age *age, struct slice value,
     if (apply__record_decode(value, &record) != STATUS_OK) { return false; }
     place(age->start, age->end, &record);
     out->attempt = record.attempt;
-    out->commit = hlc_larger(record.commit, newest_rival(&record));
+    out->commit = hlc_larger(record.commit, newest_duplicate(&record));
     const bool waits = record.state == COMMAND_TXN_COMMITTED && !record.forgotten;
     return record.state != COMMAND_TXN_PREPARED && (waits || record.has_rivals) &&
            apply__is_old(age->kept_us, record.ended, age->now);
@@ -139,8 +139,8 @@ enum status apply__legacy_record_find(struct apply *self, struct apply_shard *sh
     return st;
 }
 
-static struct hlc_ts rival_commit_of(struct apply *self, const struct apply_shard *shard,
-                                     struct txn_id txn, struct txn_attempt attempt) {
+static struct hlc_ts duplicate_commit_of(struct apply *self, const struct apply_shard *shard,
+                                         struct txn_id txn, struct txn_attempt attempt) {
     struct apply_record record = {0};
     struct hlc_ts commit = HLC_ZERO;
     struct codec_reader r;
@@ -162,19 +162,19 @@ struct hlc_ts apply__legacy_commit_of(struct apply *self, struct apply_shard *sh
         txn_attempt_equal(record.attempt, attempt)) {
         return record.commit;
     }
-    return shard->has_rivals ? rival_commit_of(self, shard, txn, attempt) : HLC_ZERO;
+    return shard->has_rivals ? duplicate_commit_of(self, shard, txn, attempt) : HLC_ZERO;
 }
 
 // --- Writing records ---
 
-void apply__rival_encode(struct codec_writer *w, const struct apply_record *record) {
+void apply__duplicate_encode(struct codec_writer *w, const struct apply_record *record) {
     codec_put_u64(w, record->attempt.number);
     codec_put_u32(w, record->attempt.tag);
     codec_put_u64(w, record->commit.v);
 }
 
-static void put_with_rivals(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
-                            struct apply_record record) {
+static void put_with_duplicates(struct apply *self, const struct apply_shard *shard,
+                                struct txn_id txn, struct apply_record record) {
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
     struct apply_record stored = {0};
     struct buf after;
@@ -190,9 +190,9 @@ static void put_with_rivals(struct apply *self, const struct apply_shard *shard,
 }
 
 static void put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
-                const struct apply_record *record, bool keeps_rivals) {
-    if (keeps_rivals && shard->has_rivals && !MUTANT(RIVALS_OVERWRITTEN)) {
-        put_with_rivals(self, shard, txn, *record);
+                const struct apply_record *record, bool keeps_duplicates) {
+    if (keeps_duplicates && shard->has_rivals && !MUTANT(RIVALS_OVERWRITTEN)) {
+        put_with_duplicates(self, shard, txn, *record);
     } else {
         apply__record_store(self, shard, APPLY_LOCAL_TXN, txn, record);
     }
@@ -245,11 +245,11 @@ void apply__legacy_record_move(struct apply *self, struct apply_shard *shard, st
 
 // --- FORGET ---
 
-static bool are_rivals_resolved(struct apply *self, const struct apply_shard *shard,
-                                struct txn_id txn, struct hlc_ts resolved) {
+static bool are_duplicates_resolved(struct apply *self, const struct apply_shard *shard,
+                                    struct txn_id txn, struct hlc_ts resolved) {
     struct apply_record stored = {0};
     (void)record_read(self, shard, txn, &stored);
-    return !hlc_before(resolved, newest_rival(&stored)) || MUTANT(RIVAL_FORGOTTEN_EARLY);
+    return !hlc_before(resolved, newest_duplicate(&stored)) || MUTANT(RIVAL_FORGOTTEN_EARLY);
 }
 
 void apply__record_forget(struct apply *self, struct apply_shard *shard,
@@ -261,7 +261,7 @@ void apply__record_forget(struct apply *self, struct apply_shard *shard,
     }
     const bool waits = record.state == COMMAND_TXN_COMMITTED && !record.forgotten;
     record.forgotten |= waits;
-    if (record.has_rivals && are_rivals_resolved(self, shard, item->txn, item->commit)) {
+    if (record.has_rivals && are_duplicates_resolved(self, shard, item->txn, item->commit)) {
         record.has_rivals = false;
         put(self, shard, item->txn, &record, false);
     } else if (waits) {

@@ -60,31 +60,31 @@ static void freeze_forgotten(struct apply_record *record, struct slice start, st
 }
 
 // The halves of a split have the same duplicate commits.
-static void add_rivals(struct codec_writer *w, struct slice rivals) {
-    for (size_t at = 0; at < rivals.size; at += APPLY_RIVAL_SIZE) {
-        const struct slice rival = slice_make(rivals.data + at, APPLY_RIVAL_SIZE);
+static void add_duplicates(struct codec_writer *w, struct slice duplicates) {
+    for (size_t at = 0; at < duplicates.size; at += APPLY_RIVAL_SIZE) {
+        const struct slice duplicate = slice_make(duplicates.data + at, APPLY_RIVAL_SIZE);
         bool known = false;
         for (size_t k = 0; k < w->buf->size && !known; k += APPLY_RIVAL_SIZE) {
-            known = slice_equal(rival, slice_make(w->buf->data + k, APPLY_RIVAL_SIZE));
+            known = slice_equal(duplicate, slice_make(w->buf->data + k, APPLY_RIVAL_SIZE));
         }
-        if (!known) { codec_put_raw(w, rival); }
+        if (!known) { codec_put_raw(w, duplicate); }
     }
 }
 
 static struct bytes *combine(struct apply_record winner, const struct apply_record *loser) {
-    struct buf rivals;
+    struct buf duplicates;
     struct buf encoded;
-    buf_init(&rivals, APPLY_RECORD_SIZE_MAX);
+    buf_init(&duplicates, APPLY_RECORD_SIZE_MAX);
     buf_init(&encoded, APPLY_RECORD_SIZE_MAX);
-    struct codec_writer list = codec_rewrite(&rivals);
+    struct codec_writer list = codec_rewrite(&duplicates);
     if (is_needed_commit(loser) && !txn_attempt_equal(winner.attempt, loser->attempt)) {
-        if (!MUTANT(RIVAL_DROPPED)) { apply__rival_encode(&list, loser); }
+        if (!MUTANT(RIVAL_DROPPED)) { apply__duplicate_encode(&list, loser); }
     } else if (is_needed_commit(loser) && !MUTANT(ONE_ANCHOR_KEPT)) {
         winner.anchor = SLICE_EMPTY;  // it stands for two participants, which a split may separate
     }
-    add_rivals(&list, winner.rivals);
-    add_rivals(&list, loser->rivals);
-    winner.rivals = buf_slice(&rivals);
+    add_duplicates(&list, winner.rivals);
+    add_duplicates(&list, loser->rivals);
+    winner.rivals = buf_slice(&duplicates);
     struct codec_writer w = codec_rewrite(&encoded);
     apply__record_encode(&w, &winner);
     if (list.status != STATUS_OK || w.status != STATUS_OK) {
@@ -92,7 +92,7 @@ static struct bytes *combine(struct apply_record winner, const struct apply_reco
     }
     struct bytes *value = bytes_copy(buf_slice(&encoded));
     buf_deinit(&encoded);
-    buf_deinit(&rivals);
+    buf_deinit(&duplicates);
     return value;
 }
 
