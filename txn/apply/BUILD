@@ -7,7 +7,6 @@ lightcone_cc_library(
         "*.c",
         "*_internal.h",
         "legacy/*.c",
-        "legacy/*.h",
     ]),
     hdrs = glob(
         ["*.h"],

@@ -187,7 +187,7 @@ static void add_shard(struct apply_filters *table, const struct apply *self,
     if (MUTANT(OUTCOMES_UNFLUSHED)) { horizon.aging = horizon.timestamp = shard->timestamp; }
     struct apply__age age = apply__age_of(self, shard, horizon.aging);
     age.watermark = horizon.watermark;
-    // A crash would bring back a shard that has dropped an inherited space, perhaps with an older horizon.
+    // A crash would bring back a shard that has dropped a space, perhaps with an older horizon.
     for (uint32_t i = 0; i < shard->receipts.count && !self->has_dropped_space; i++) {
         add_space(&table->local, APPLY_LOCAL_RECEIPTS, shard->receipts.inherited[i].name, age);
     }

@@ -171,7 +171,7 @@ static bool conflicts_with(const struct apply_shard *other, struct shard_id shar
 
 bool apply_is_free(const struct apply *self, struct shard_id shard,
                    const struct shard_range *range) {
-    // After a merge and a split, a shard that inherits a space may hold none of its former owner's keys.
+    // After a merge and a split, a space may pass to a shard with none of its former owner's keys.
     if (apply__space_is_inherited(self, shard, range->epoch)) { return false; }
     // Shards in epoch 1 do not overlap one another.
     for (uint32_t i = 0; range->epoch == 1 && i < self->ranged_count; i++) {

@@ -91,7 +91,7 @@ uint32_t dispatch__delivery_of(const struct dispatch *self, const struct dispatc
                                const struct dispatch_failure *failure) {
     if (act->delivery.tries != 0) { return act->delivery.tries; }
     if (dispatch__is_awaited(line, act)) { return line->tries; }
-    if (act->delivery.gateway == 0) { return 0; }  // below version 11, only awaited answers count
+    if (act->delivery.gateway == 0) { return 0; }  // it names no delivery, and is not awaited
     return failure->tries + (failure->until_ns <= dispatch__now(self));
 }
 

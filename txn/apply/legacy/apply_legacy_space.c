@@ -2,7 +2,7 @@
 // In the legacy format, what a shard knows of an id is the record of the newest space that has one.
 // That alone is state: snapshots and digests show it as if it lay in the open space, and a snapshot
 // leaves it there. Lists are thus each store's own affair. After a merge, a lineage decides among
-// the closed spaces (apply_lineage.h).
+// the closed spaces (apply_lineage.c).
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "txn/apply/apply_internal.h"

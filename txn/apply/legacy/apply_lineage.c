@@ -6,8 +6,6 @@
 //   JOIN   1 | varint left | varint right | u64 timestamp | slice start, boundary, end
 //
 // Equal steps are stored once. Otherwise each split and merge of a shard would double the list.
-#include "txn/apply/legacy/apply_lineage.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "txn/apply/apply_internal.h"

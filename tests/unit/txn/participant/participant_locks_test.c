@@ -632,7 +632,6 @@ static void test_locks_a_clock_far_ahead_prepares_nothing(void **state) {
 static void (*real_apply)(void *ctx, struct shard_id shard, const struct log_entry *entry,
                           struct apply_result *out);
 
-// Applies the entry as if it had been logged without a cluster version.
 static void apply_as_legacy(void *ctx, struct shard_id shard, const struct log_entry *entry,
                             struct apply_result *out) {
     struct log_entry legacy = *entry;
