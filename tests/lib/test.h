@@ -23,13 +23,14 @@
 #define TEST(name) TEST_WITH(name, test__fixture.setup, test__fixture.teardown)
 
 // Defines a case with a fixture of its own. Either function may be NULL.
-#define TEST_WITH(name, setup, teardown) \
-    static void name(void **state);      \
-    TEST_AGAIN(name, setup, teardown);   \
+#define TEST_WITH(name, setup, teardown)                    \
+    static void name(void **state);                         \
+    TEST__REGISTER(#name, name, setup, teardown, __LINE__); \
     static void name(void **state __attribute__((unused)))
 
-// Runs a case that is already defined once more, with another fixture.
-#define TEST_AGAIN(name, setup, teardown) TEST__REGISTER(name, setup, teardown, __LINE__)
+// Runs a case that is already defined once more, as `name_variant`, with another fixture.
+#define TEST_AGAIN(name, variant, setup, teardown) \
+    TEST__REGISTER(#name "_" #variant, name, setup, teardown, __LINE__)
 
 // Sets the fixture of every TEST in the file. Either function may be NULL.
 #define TEST_FIXTURE(setup, teardown) static struct test__fixture test__fixture = {setup, teardown}
@@ -56,10 +57,10 @@ static struct test__fixture test__fixture __attribute__((unused));
 void test__register(struct test__case *item, struct CMUnitTest test, int line);
 
 #define TEST__JOIN(prefix, line) prefix##line
-#define TEST__REGISTER(name, setup, teardown, line)                                    \
+#define TEST__REGISTER(label, name, setup, teardown, line)                             \
     static struct test__case TEST__JOIN(test__case_, line);                            \
     __attribute__((constructor)) static void TEST__JOIN(test__register_, line)(void) { \
         test__register(&TEST__JOIN(test__case_, line),                                 \
-                       (struct CMUnitTest){#name, name, setup, teardown, NULL}, line); \
+                       (struct CMUnitTest){label, name, setup, teardown, NULL}, line); \
     }                                                                                  \
     struct test__case

@@ -2,17 +2,14 @@
 // Locks where a real node cannot be made to misbehave on cue: answers that are lost or late. The
 // fake's keys never expire; tests/cluster/data/lock_test.py has those that do.
 #include "api/client/lightcone_lock.h"
+#include "tests/lib/test.h"
 #include "tests/unit/api/client/world.h"
 
 #include <poll.h>
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 enum { HOUR_MS = 3600000, PATIENCE_MS = 60000 };
 
@@ -39,7 +36,9 @@ static struct lc_client *impatient_client(struct world *world) {
     return client;
 }
 
-static void test_lock_refuses_bad_options(void **state) {
+TEST_FIXTURE(world_setup_batch, world_teardown);
+
+TEST(test_lock_refuses_bad_options) {
     struct world *world = *state;
     struct lc_lock *lock = NULL;
     struct err err = {0};
@@ -70,7 +69,7 @@ static bool answer_again(void *ctx, const struct lc_holder *holder) {
 }
 
 // Goal: a take without an answer is repeated under its id. Another id would find the lock busy.
-static void test_lock_learns_the_token_of_a_take_that_was_unknown(void **state) {
+TEST(test_lock_learns_the_token_of_a_take_that_was_unknown) {
     struct world *world = *state;
     struct lc_client *client = impatient_client(world);
     struct lc_lock_options options = options_of(HOUR_MS, LC_WAIT_FOREVER);
@@ -86,7 +85,7 @@ static void test_lock_learns_the_token_of_a_take_that_was_unknown(void **state) 
     lc_close(client);
 }
 
-static void test_lock_gives_back_a_take_that_stays_unknown(void **state) {
+TEST(test_lock_gives_back_a_take_that_stays_unknown) {
     struct world *world = *state;
     struct lc_client *client = impatient_client(world);
     const struct lc_lock_options options = options_of(HOUR_MS, 0);
@@ -109,7 +108,7 @@ static void *answer_after_a_second(void *ctx) {
 }
 
 // Goal: a take that is answered after its ttl counts only once a keep has confirmed it.
-static void test_lock_confirms_a_late_take(void **state) {
+TEST(test_lock_confirms_a_late_take) {
     struct world *world = *state;
     const struct lc_lock_options options = options_of(1000, PATIENCE_MS);
     struct lc_lock *lock = NULL;
@@ -123,7 +122,7 @@ static void test_lock_confirms_a_late_take(void **state) {
 }
 
 // Goal: keeps that arrive but are not answered do not move the deadline, and a loss is final.
-static void test_lock_stays_lost(void **state) {
+TEST(test_lock_stays_lost) {
     struct world *world = *state;
     const struct lc_lock_options options = options_of(500, PATIENCE_MS);
     struct lc_lock *lock = NULL;
@@ -139,15 +138,4 @@ static void test_lock_stays_lost(void **state) {
     assert_int_equal(err.status, STATUS_DEADLINE_EXCEEDED);
     assert_int_equal(lc_lock_release(lock, &err), STATUS_OK);
     assert_true(world_claims(world->client, "k", NULL));
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        WORLD_BATCH(test_lock_refuses_bad_options),
-        WORLD_BATCH(test_lock_learns_the_token_of_a_take_that_was_unknown),
-        WORLD_BATCH(test_lock_gives_back_a_take_that_stays_unknown),
-        WORLD_BATCH(test_lock_confirms_a_late_take),
-        WORLD_BATCH(test_lock_stays_lost),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,14 +7,11 @@
 #include "api/client/lightcone_time.h"
 #include "api/client/lightcone_tuple.h"
 #include "api/client/lightcone_txn.h"
+#include "tests/lib/test.h"
 #include "tests/unit/api/client/world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 static enum status commit_inside(struct lc_txn *txn, void *ctx) {
     (void)ctx;
@@ -34,8 +31,10 @@ static enum status ignore_a_failure(struct lc_txn *txn, void *ctx) {
     return STATUS_OK;
 }
 
+TEST_FIXTURE(world_setup_batch, world_teardown);
+
 // Regression: a body's own commit was applied, and lc_txn_run reported it as aborted.
-static void test_a_body_that_misuses_its_transaction_commits_nothing(void **state) {
+TEST(test_a_body_that_misuses_its_transaction_commits_nothing) {
     struct world *world = *state;
     const struct lc_txn_options options = {.keyspace = FAKE_KEYSPACE};
     const lc_txn_fn bodies[] = {commit_inside, ignore_a_failure};
@@ -72,7 +71,7 @@ static void never_done(void *ctx, const struct lc_result *result) {
 }
 
 // Regression: the time was taken for one in 1970, so `at_least` allowed any stale value.
-static void test_a_read_refuses_a_unix_time(void **state) {
+TEST(test_a_read_refuses_a_unix_time) {
     struct lc_client *client = ((struct world *)*state)->client;
     const uint64_t times[] = {UNIX_MS / 1000, UNIX_MS, UNIX_MS * 1000, UNIX_MS * 1000000};
     const struct slice key = world_text("k");
@@ -112,7 +111,7 @@ static enum status put_one(struct lc_txn *txn, void *ctx) {
     return lc_txn_put(txn, world_text("k"), world_text("v"));
 }
 
-static void test_a_commit_refuses_a_unix_time(void **state) {
+TEST(test_a_commit_refuses_a_unix_time) {
     struct world *world = *state;
     const struct lc_mutation put = {.kind = LC_PUT, .key = world_text("k")};
     const struct lc_condition deadline = {
@@ -138,7 +137,7 @@ static void test_a_commit_refuses_a_unix_time(void **state) {
     assert_int_equal(fake_node_applied(world->node), 0);
 }
 
-static void test_a_prefix_call_stays_inside_its_prefix(void **state) {
+TEST(test_a_prefix_call_stays_inside_its_prefix) {
     struct world *world = *state;
     const struct lc_scan_options outside[] = {{FAKE_KEYSPACE, .start = world_text("3")},
                                               {FAKE_KEYSPACE, .end = world_text("z")}};
@@ -155,8 +154,7 @@ static void test_a_prefix_call_stays_inside_its_prefix(void **state) {
     assert_true(world_claims(world->client, "k", "v"));
 }
 
-static void test_a_tuple_returns_its_elements(void **state) {
-    (void)state;
+TEST_WITH(test_a_tuple_returns_its_elements, NULL, NULL) {
     const int64_t numbers[] = {INT64_MIN, -1, 0, INT64_MAX};
     struct lc_tuple tuple = {0};
     struct lc_element element;
@@ -180,8 +178,7 @@ static void test_a_tuple_returns_its_elements(void **state) {
 }
 
 // Regression: a string could have only half the size of a key.
-static void test_one_element_can_fill_a_tuple(void **state) {
-    (void)state;
+TEST_WITH(test_one_element_can_fill_a_tuple, NULL, NULL) {
     uint8_t text[LC_TUPLE_SIZE_MAX];
     memset(text, 'x', sizeof(text));
     for (size_t size = sizeof(text) - 2; size < sizeof(text); size++) {
@@ -190,16 +187,4 @@ static void test_one_element_can_fill_a_tuple(void **state) {
         assert_int_equal(tuple.status,
                          size + 2 <= LC_TUPLE_SIZE_MAX ? STATUS_OK : STATUS_RESOURCE_EXHAUSTED);
     }
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        WORLD_BATCH(test_a_body_that_misuses_its_transaction_commits_nothing),
-        WORLD_BATCH(test_a_read_refuses_a_unix_time),
-        WORLD_BATCH(test_a_commit_refuses_a_unix_time),
-        WORLD_BATCH(test_a_prefix_call_stays_inside_its_prefix),
-        cmocka_unit_test(test_a_tuple_returns_its_elements),
-        cmocka_unit_test(test_one_element_can_fill_a_tuple),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,16 +8,13 @@
 #include "api/proto/lightcone.pb-c.h"
 #include "api/rpc/setup.h"
 #include "dataplane/base/system_time.h"
+#include "tests/lib/test.h"
 #include "tests/unit/api/client/world.h"
 
 #include <poll.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 // Spells the fake node's address with `zeros` leading zeros in its port.
 static void list_alias(const struct world *world, uint32_t zeros) {
@@ -38,8 +35,10 @@ static void list_alias(const struct world *world, uint32_t zeros) {
     assert_int_equal(st, STATUS_OK);
 }
 
+TEST_FIXTURE(world_setup_batch, world_teardown);
+
 // Regression: after 80 addresses, a client ignored all new nodes.
-static void test_a_new_address_replaces_one_that_left_the_map(void **state) {
+TEST(test_a_new_address_replaces_one_that_left_the_map) {
     struct world *world = *state;
     for (uint32_t zeros = 1; zeros <= 2 * LC_NODES_MAX; zeros++) {
         list_alias(world, zeros);
@@ -53,6 +52,9 @@ static void test_a_new_address_replaces_one_that_left_the_map(void **state) {
     fake_node_destroy(successor);
 }
 
+TEST_AGAIN(test_a_new_address_replaces_one_that_left_the_map, unary, world_setup_unary,
+           world_teardown);
+
 static struct lc_node *node_for(struct lc_client *client, uint32_t keyspace) {
     (void)pthread_mutex_lock(&client->mu);
     struct lc_node *node = lc__standby_for(client->nodes[0], keyspace);
@@ -60,7 +62,7 @@ static struct lc_node *node_for(struct lc_client *client, uint32_t keyspace) {
     return node;
 }
 
-static void test_a_timeout_moves_only_its_own_keyspace(void **state) {
+TEST_WITH(test_a_timeout_moves_only_its_own_keyspace, world_setup_unary, world_teardown) {
     struct world *world = *state;
     struct lc_client *client = world->client;
     list_alias(world, 2);
@@ -82,7 +84,7 @@ static enum status take_map_of(struct lc_client *client, uint8_t cluster) {
 }
 
 // The connection stays the same, as behind a proxy, so only the calls' metadata can help.
-static void test_a_client_keeps_to_its_first_cluster(void **state) {
+TEST(test_a_client_keeps_to_its_first_cluster) {
     struct world *world = *state;
     assert_int_equal(take_map_of(world->client, 1), STATUS_OK);
     assert_int_equal(take_map_of(world->client, 2), STATUS_WRONG_CLUSTER);
@@ -95,12 +97,14 @@ static void test_a_client_keeps_to_its_first_cluster(void **state) {
     lc_reply_free(&reply);
 }
 
+TEST_AGAIN(test_a_client_keeps_to_its_first_cluster, unary, world_setup_unary, world_teardown);
+
 static void set_epochs(const struct world *world, uint64_t first, uint64_t second) {
     rpc_epochs_set(fake_node_server(world->node),
                    &(struct catalog_epoch_list){.count = 2, .items = {first, second}});
 }
 
-static void test_an_epoch_is_checked_against_the_history(void **state) {
+TEST(test_an_epoch_is_checked_against_the_history) {
     struct world *world = *state;
     struct err err;
     const uint64_t later = UINT64_C(1) << CATALOG_EPOCH_RANDOM_BITS;  // by a millisecond
@@ -121,7 +125,9 @@ static void test_an_epoch_is_checked_against_the_history(void **state) {
     assert_int_equal(lc_client_check_epoch(world->client, 20, &err), STATUS_WRONG_CLUSTER);
 }
 
-static void test_a_node_serves_an_unknown_epoch_that_began_while_it_ran(void **state) {
+TEST_AGAIN(test_an_epoch_is_checked_against_the_history, unary, world_setup_unary, world_teardown);
+
+TEST(test_a_node_serves_an_unknown_epoch_that_began_while_it_ran) {
     struct world *world = *state;
     const uint64_t ms = UINT64_C(1) << CATALOG_EPOCH_RANDOM_BITS;
     const uint64_t started = system_time_ns(CLOCK_REALTIME) / 1000000 * ms;
@@ -143,7 +149,7 @@ static bool comes_to_write_to(struct lc_client *client, const struct fake_node *
     return fake_node_applied(node) > applied;
 }
 
-static void test_the_first_address_is_used_only_while_it_serves(void **state) {
+TEST_WITH(test_the_first_address_is_used_only_while_it_serves, world_setup_unary, world_teardown) {
     struct world *world = *state;
     struct fake_node *second = fake_node_create(0, 0);
     rpc_health_set(fake_node_server(second), "", true);
@@ -185,7 +191,7 @@ static uint64_t send_burst(struct lc_client *client, uint32_t count) {
 }
 
 // Regression: the limit for narrow links also applied to fast ones, at a cost in CPU time.
-static void test_messages_grow_on_a_fast_link(void **state) {
+TEST(test_messages_grow_on_a_fast_link) {
     enum { COUNT = 32, BURSTS_MAX = 200 };
     struct world *world = *state;
     assert_int_equal(send_burst(world->client, COUNT), COUNT);
@@ -194,7 +200,7 @@ static void test_messages_grow_on_a_fast_link(void **state) {
     }
 }
 
-static void test_old_keyspace_names_are_fetched_again(void **state) {
+TEST(test_old_keyspace_names_are_fetched_again) {
     struct lc_client *client = ((struct world *)*state)->client;
     uint32_t id = 0;
     assert_string_equal(client->keyspaces[0].name, "test");
@@ -206,8 +212,7 @@ static void test_old_keyspace_names_are_fetched_again(void **state) {
     assert_int_equal(id, FAKE_KEYSPACE);
 }
 
-static void test_keyspace_names_outlast_an_outage(void **state) {
-    (void)state;
+TEST_WITH(test_keyspace_names_outlast_an_outage, NULL, NULL) {
     struct fake_node *node = fake_node_create(0, 0);
     struct lc_client *client =
         world_connect((const char *[]){fake_node_address(node)}, 1, LC_BATCH);
@@ -222,19 +227,4 @@ static void test_keyspace_names_outlast_an_outage(void **state) {
         (void)pthread_mutex_unlock(&client->mu);
     }
     lc_close(client);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        WORLD_BOTH(test_a_new_address_replaces_one_that_left_the_map),
-        WORLD_BOTH(test_a_client_keeps_to_its_first_cluster),
-        WORLD_BOTH(test_an_epoch_is_checked_against_the_history),
-        WORLD_BATCH(test_a_node_serves_an_unknown_epoch_that_began_while_it_ran),
-        WORLD_UNARY(test_the_first_address_is_used_only_while_it_serves),
-        WORLD_UNARY(test_a_timeout_moves_only_its_own_keyspace),
-        WORLD_BATCH(test_messages_grow_on_a_fast_link),
-        WORLD_BATCH(test_old_keyspace_names_are_fetched_again),
-        cmocka_unit_test(test_keyspace_names_outlast_an_outage),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,22 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 // Refusals of the caller are final, and certificates and tokens are checked before any connection.
 #include "api/client/lightcone_txn.h"
+#include "tests/lib/test.h"
 #include "tests/unit/api/client/world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-#include <cmocka.h>
-
 static const enum status REFUSALS[] = {STATUS_UNAUTHENTICATED, STATUS_PERMISSION_DENIED};
 
-static void test_client_refused_commit_is_aborted(void **state) {
+TEST_FIXTURE(world_setup_batch, world_teardown);
+
+TEST(test_client_refused_commit_is_aborted) {
     struct world *world = *state;
     for (size_t i = 0; i < 2; i++) {
         struct lc_reply reply;
@@ -30,12 +28,14 @@ static void test_client_refused_commit_is_aborted(void **state) {
     }
 }
 
+TEST_AGAIN(test_client_refused_commit_is_aborted, unary, world_setup_unary, world_teardown);
+
 static enum status put_a(struct lc_txn *txn, void *ctx) {
     (void)ctx;
     return lc_txn_put(txn, world_text("a"), world_text("1"));
 }
 
-static void test_client_refused_transaction_is_not_repeated(void **state) {
+TEST(test_client_refused_transaction_is_not_repeated) {
     struct world *world = *state;
     const struct lc_txn_options options = {.keyspace = FAKE_KEYSPACE};
     for (size_t i = 0; i < 2; i++) {
@@ -69,7 +69,7 @@ static void pause_a_little(void) {
 }
 
 // Goal: the refusal ends the commit at its first sight, and does not claim that nothing happened.
-static void test_client_refusal_after_a_lost_answer_is_unknown(void **state) {
+TEST(test_client_refusal_after_a_lost_answer_is_unknown) {
     struct world *world = *state;
     const struct lc_mutation put = {.kind = LC_PUT, .key = world_text("a")};
     const struct lc_commit commit = {
@@ -90,6 +90,9 @@ static void test_client_refusal_after_a_lost_answer_is_unknown(void **state) {
     assert_int_equal(ending.status, STATUS_UNKNOWN_OUTCOME);
 }
 
+TEST_AGAIN(test_client_refusal_after_a_lost_answer_is_unknown, unary, world_setup_unary,
+           world_teardown);
+
 // The deadline precedes the first retry, and on a slow machine also the refusal.
 static bool is_overloaded(struct lc_client *client, struct ending *out) {
     const struct lc_mutation put = {.kind = LC_PUT, .key = world_text("a")};
@@ -102,8 +105,7 @@ static bool is_overloaded(struct lc_client *client, struct ending *out) {
 }
 
 // Regression: it was reported as a lost connection, with an unknown outcome.
-static void test_client_reports_why_its_stream_was_refused(void **state) {
-    (void)state;
+TEST_WITH(test_client_reports_why_its_stream_was_refused, NULL, NULL) {
     struct fake_node *node = fake_node_create_limited(1);
     const char *address = fake_node_address(node);
     struct lc_client *clients[3];
@@ -135,7 +137,7 @@ static enum status connect_with(const struct world *world, const char *certs, co
     return st;
 }
 
-static void test_client_checks_its_credentials(void **state) {
+TEST(test_client_checks_its_credentials) {
     const struct world *world = *state;
     struct err err = {0};
     assert_int_equal(connect_with(world, "", "lc_1_secret", &err), STATUS_INVALID_ARGUMENT);
@@ -145,7 +147,7 @@ static void test_client_checks_its_credentials(void **state) {
     assert_non_null(strstr(err.message, "no-such-folder"));
 }
 
-static void test_client_takes_the_environment_unless_told(void **state) {
+TEST(test_client_takes_the_environment_unless_told) {
     const struct world *world = *state;
     struct err err = {0};
     assert_int_equal(setenv("LIGHTCONE_TOKEN", "lc_1_secret", 1), 0);
@@ -154,16 +156,4 @@ static void test_client_takes_the_environment_unless_told(void **state) {
     assert_int_equal(connect_with(world, NULL, NULL, &err), STATUS_NOT_FOUND);
     assert_int_equal(connect_with(world, "", NULL, &err), STATUS_OK);
     assert_int_equal(unsetenv("LIGHTCONE_CERTS") | unsetenv("LIGHTCONE_TOKEN"), 0);
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        WORLD_BOTH(test_client_refused_commit_is_aborted),
-        WORLD_BATCH(test_client_refused_transaction_is_not_repeated),
-        WORLD_BOTH(test_client_refusal_after_a_lost_answer_is_unknown),
-        cmocka_unit_test(test_client_reports_why_its_stream_was_refused),
-        WORLD_BATCH(test_client_checks_its_credentials),
-        WORLD_BATCH(test_client_takes_the_environment_unless_told),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

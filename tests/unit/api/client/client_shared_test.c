@@ -1,16 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scans and transactions on shared streams. client_txn_test.c also runs its cases on them.
 #include "api/client/lightcone_txn.h"
+#include "tests/lib/test.h"
 #include "tests/unit/api/client/world.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 static struct rpc_stats stats_of(struct world *world) {
     struct rpc_stats stats;
@@ -69,7 +66,9 @@ static void expect_keys(struct lc_scan *scan, const char *keys) {
     if (keys[-1] == '.') { lc_scan_close(scan); }
 }
 
-static void test_the_environment_chooses_when_to_share(void **state) {
+TEST_FIXTURE(world_setup_shared, world_teardown);
+
+TEST(test_the_environment_chooses_when_to_share) {
     struct world *world = *state;
     const char *address = fake_node_address(world->node);
     put_and_commit(hold(world->client, "a"), "a", "1");
@@ -97,7 +96,7 @@ static void test_the_environment_chooses_when_to_share(void **state) {
 }
 
 // The other transaction keeps the stream open.
-static void test_closing_a_transaction_releases_its_locks(void **state) {
+TEST(test_closing_a_transaction_releases_its_locks) {
     struct world *world = *state;
     struct lc_txn *other = hold(world->client, "a");
     lc_txn_close(hold(world->client, "b"));
@@ -109,7 +108,7 @@ static void test_closing_a_transaction_releases_its_locks(void **state) {
     assert_int_equal(held, 1);
 }
 
-static void test_full_and_idle_streams_end_without_errors(void **state) {
+TEST(test_full_and_idle_streams_end_without_errors) {
     struct world *world = *state;
     struct lc_txn *open = hold(world->client, "a");
     const uint64_t before = stats_of(world).calls;
@@ -122,7 +121,7 @@ static void test_full_and_idle_streams_end_without_errors(void **state) {
     assert_int_equal(stats_of(world).cancelled, 0);
 }
 
-static void test_only_an_oversized_transaction_fails(void **state) {
+TEST(test_only_an_oversized_transaction_fails) {
     static uint8_t huge[18 << 20];
     struct world *world = *state;
     struct lc_reply reply;
@@ -138,7 +137,7 @@ static void test_only_an_oversized_transaction_fails(void **state) {
     lc_txn_close(other);
 }
 
-static void test_large_replies_are_joined(void **state) {
+TEST(test_large_replies_are_joined) {
     struct world *world = *state;
     struct lc_reply reply;
     (void)world_put(world->client, "a", large_value());
@@ -152,7 +151,7 @@ static void test_large_replies_are_joined(void **state) {
     expect_keys(open_scan(world, 5, false), "a.");
 }
 
-static void test_a_scan_continues_after_its_first_page(void **state) {
+TEST(test_a_scan_continues_after_its_first_page) {
     struct world *world = *state;
     for (char key[] = "a"; key[0] <= 'f'; key[0]++) {
         (void)world_put(world->client, key, "1");
@@ -174,16 +173,4 @@ static void test_a_scan_continues_after_its_first_page(void **state) {
                      STATUS_OK);
     lc_reply_free(&reply);
     expect_keys(scan, "c.");
-}
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        WORLD_SHARED(test_the_environment_chooses_when_to_share),
-        WORLD_SHARED(test_closing_a_transaction_releases_its_locks),
-        WORLD_SHARED(test_full_and_idle_streams_end_without_errors),
-        WORLD_SHARED(test_only_an_oversized_transaction_fails),
-        WORLD_SHARED(test_large_replies_are_joined),
-        WORLD_SHARED(test_a_scan_continues_after_its_first_page),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Many lines: their order, their limit, and readers that sleep.
 #include "dataplane/obs/log.h"
+#include "tests/lib/test.h"
 
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -15,8 +14,6 @@
 #include <sys/socket.h>
 #include <termios.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 enum { SECOND_US = 1000000, TEXT_SIZE = 1 << 20, COUNTER_BITS = 12 };
 
@@ -90,6 +87,8 @@ static int teardown(void **state) {
     return 0;
 }
 
+TEST_FIXTURE(setup_pipe, teardown);
+
 // Reads what is there.
 static void take(struct scene *self) {
     struct pollfd ready = {.fd = self->reader, .events = POLLIN};
@@ -140,7 +139,7 @@ static void flood(uint32_t lines) {
     }
 }
 
-static void test_log_flood_is_cut_and_told_without_a_further_line(void **state) {
+TEST(test_log_flood_is_cut_and_told_without_a_further_line) {
     struct scene *self = *state;
     flood(832);
     LOG_INFO("other");
@@ -158,7 +157,7 @@ static void test_log_flood_is_cut_and_told_without_a_further_line(void **state) 
     assert_int_equal(log_lost_count(), 0);
 }
 
-static void test_log_twenty_lines_a_second_all_pass(void **state) {
+TEST(test_log_twenty_lines_a_second_all_pass) {
     struct scene *self = *state;
     for (uint32_t i = 0; i < 5; i++, self->now_us += SECOND_US) {
         flood(20);
@@ -169,7 +168,7 @@ static void test_log_twenty_lines_a_second_all_pass(void **state) {
 }
 
 // Goal: a flood that lasts costs three lines a second, and each line is written or counted.
-static void test_log_long_flood_gets_fewer_lines_until_it_ends(void **state) {
+TEST(test_log_long_flood_gets_fewer_lines_until_it_ends) {
     struct scene *self = *state;
     for (uint32_t i = 0; i < 5; i++, self->now_us += SECOND_US) {
         flood(100);
@@ -187,7 +186,7 @@ static void test_log_long_flood_gets_fewer_lines_until_it_ends(void **state) {
 // Goal: lines are lost, not time; the reader gets whole lines, and hears how many are missing.
 // Regression: logging blocked on a terminal that could not be reopened.
 // Regression: a full socket or terminal tore a log line.
-static void test_log_full_descriptor_drops_and_tells(void **state) {
+TEST(test_log_full_descriptor_drops_and_tells) {
     struct scene *self = *state;
     const int flags = fcntl(self->writer, F_GETFL);
     uint64_t lines = 0;
@@ -210,6 +209,10 @@ static void test_log_full_descriptor_drops_and_tells(void **state) {
     assert_int_equal(fcntl(self->writer, F_GETFL), flags);
 }
 
+TEST_AGAIN(test_log_full_descriptor_drops_and_tells, refuses, setup_pipe_that_refuses, teardown);
+TEST_AGAIN(test_log_full_descriptor_drops_and_tells, socket, setup_socket, teardown);
+TEST_AGAIN(test_log_full_descriptor_drops_and_tells, terminal, setup_terminal, teardown);
+
 // --- Order ---
 
 enum { THREADS = 4, LINES_EACH = 500 };
@@ -221,7 +224,7 @@ static void *log_lines(void *ctx) {
     return ctx;
 }
 
-static void test_log_lines_of_threads_are_whole_and_in_order(void **state) {
+TEST(test_log_lines_of_threads_are_whole_and_in_order) {
     struct scene *self = *state;
     pthread_t writers[THREADS];
     assert_true(fcntl(self->writer, F_SETPIPE_SZ, TEXT_SIZE) > 0);
@@ -238,7 +241,7 @@ static void test_log_lines_of_threads_are_whole_and_in_order(void **state) {
     assert_true(last_stamp(self) > 0);
 }
 
-static void test_log_stamps_grow_while_the_wall_clock_goes_back(void **state) {
+TEST(test_log_stamps_grow_while_the_wall_clock_goes_back) {
     struct scene *self = *state;
     LOG_INFO("x");
     self->now_us = 1;
@@ -262,7 +265,7 @@ static void *log_one(void *ctx) {
 
 // Goal: a line lies above what the node has heard and not above what it says next, on any thread
 // and whatever the wall clock shows.
-static void test_log_stamps_follow_the_clock_of_the_node(void **state) {
+TEST(test_log_stamps_follow_the_clock_of_the_node) {
     struct scene *self = *state;
     uint64_t clock = 500;
     log_follow_hlc(node_clock, &clock);
@@ -287,7 +290,7 @@ static void count_copy(void *ctx, enum log_level level, const char *line, size_t
     ++*(uint64_t *)ctx;
 }
 
-static void test_log_copy_ignores_the_level_and_omits_the_audit(void **state) {
+TEST(test_log_copy_ignores_the_level_and_omits_the_audit) {
     uint64_t copied = 0;
     const uint64_t before = log_sequence();
     log_set_copy(count_copy, &copied);
@@ -304,29 +307,9 @@ static void test_log_copy_ignores_the_level_and_omits_the_audit(void **state) {
     assert_int_equal(count(*state, "event="), 2);
 }
 
-static void test_log_names_every_silent_peer(void **state) {
+TEST(test_log_names_every_silent_peer) {
     for (uint32_t peer = 1; peer <= 63; peer++) {
         LOG_INFO("peer.silent", LOG_U64("peer", peer));
     }
     assert_int_equal(count(*state, "peer.silent"), 63);
-}
-
-int main(void) {
-#define FLOW_TEST(name, setup) \
-    { #name " (" #setup ")", name, setup, teardown, NULL }
-    const struct CMUnitTest tests[] = {
-        FLOW_TEST(test_log_flood_is_cut_and_told_without_a_further_line, setup_pipe),
-        FLOW_TEST(test_log_copy_ignores_the_level_and_omits_the_audit, setup_pipe),
-        FLOW_TEST(test_log_names_every_silent_peer, setup_pipe),
-        FLOW_TEST(test_log_twenty_lines_a_second_all_pass, setup_pipe),
-        FLOW_TEST(test_log_long_flood_gets_fewer_lines_until_it_ends, setup_pipe),
-        FLOW_TEST(test_log_full_descriptor_drops_and_tells, setup_pipe),
-        FLOW_TEST(test_log_full_descriptor_drops_and_tells, setup_pipe_that_refuses),
-        FLOW_TEST(test_log_full_descriptor_drops_and_tells, setup_socket),
-        FLOW_TEST(test_log_full_descriptor_drops_and_tells, setup_terminal),
-        FLOW_TEST(test_log_lines_of_threads_are_whole_and_in_order, setup_pipe),
-        FLOW_TEST(test_log_stamps_grow_while_the_wall_clock_goes_back, setup_pipe),
-        FLOW_TEST(test_log_stamps_follow_the_clock_of_the_node, setup_pipe),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,13 +2,8 @@
 // Large requests and responses on a slow link between the gateway (node 4) and the leader (node 1).
 // Regression: each attempt queued another copy.
 #include "dataplane/base/minmax.h"
+#include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 enum { SIZE = 90000, BYTES_PER_MS = 50, LATENCY_MS = 300, COPIES_MAX = 16 };
 
@@ -110,16 +105,18 @@ static int teardown(void **state) {
     return 0;
 }
 
-static void test_a_large_message_is_sent_once(void **state) {
-    (void)state;
+TEST_FIXTURE(setup_request, teardown);
+
+TEST(test_a_large_message_is_sent_once) {
     run_link(2500);
     assert_int_equal(call.status, STATUS_OK);
     assert_int_equal(slow.copies, 1);
 }
 
+TEST_AGAIN(test_a_large_message_is_sent_once, response, setup_response, teardown);
+
 // The message itself makes its link look broken.
-static void test_a_new_detour_gets_no_copy(void **state) {
-    (void)state;
+TEST(test_a_new_detour_gets_no_copy) {
     slow.buffered_ms = 1200;
     run_link(1700);
     slow.has_detour = true;
@@ -128,66 +125,46 @@ static void test_a_new_detour_gets_no_copy(void **state) {
     assert_int_equal(slow.copies, 1);
 }
 
-static void test_a_loss_on_a_busy_link_is_retried(void **state) {
-    (void)state;
+TEST_AGAIN(test_a_new_detour_gets_no_copy, response, setup_response, teardown);
+
+TEST(test_a_loss_on_a_busy_link_is_retried) {
     slow.arrived = 1;
     run_link(8000);
     assert_int_equal(call.status, STATUS_OK);
     assert_in_range(slow.copies, 2, 3);  // a request tries a follower first
 }
 
-static void test_a_stalled_link_holds_nothing_back(void **state) {
-    (void)state;
+TEST_AGAIN(test_a_loss_on_a_busy_link_is_retried, response, setup_response, teardown);
+
+TEST(test_a_stalled_link_holds_nothing_back) {
     run_link(450);
     world_run(world, 600);
     assert_int_equal(slow.copies, 2);
 }
 
-static void test_a_closed_link_holds_nothing_back(void **state) {
-    (void)state;
+TEST_AGAIN(test_a_stalled_link_holds_nothing_back, response, setup_response, teardown);
+
+TEST(test_a_closed_link_holds_nothing_back) {
     run_link(450);
     slow.is_down = true;
     world_run(world, 100);
     assert_int_equal(slow.copies, 2);
 }
 
-static void test_a_new_leader_is_asked_at_once(void **state) {
-    (void)state;
+TEST_AGAIN(test_a_closed_link_holds_nothing_back, response, setup_response, teardown);
+
+TEST(test_a_new_leader_is_asked_at_once) {
     run_link(100);
     router_on_leader(world_node(world, 4)->router, WORLD_LEFT, (struct node_id){2}, 99);
     run_link(1);
     assert_int_equal(slow.copies, 2);
 }
 
-static void test_the_next_call_in_a_slot_is_answered(void **state) {
-    (void)state;
+TEST_WITH(test_the_next_call_in_a_slot_is_answered, setup_response, teardown) {
     run_link(100);
     router_cancel(world_node(world, 4)->router, &call.call);
     world_call_deinit(&call);
     world_read(world_node(world, 4), &call, KEY("a"), NULL);
     run_link(100);
     assert_int_equal(slow.copies, 2);
-}
-
-#define REQUEST(test) \
-    { #test "_request", test, setup_request, teardown, NULL }
-#define RESPONSE(test) \
-    { #test "_response", test, setup_response, teardown, NULL }
-
-int main(void) {
-    const struct CMUnitTest tests[] = {
-        REQUEST(test_a_large_message_is_sent_once),
-        RESPONSE(test_a_large_message_is_sent_once),
-        REQUEST(test_a_new_detour_gets_no_copy),
-        RESPONSE(test_a_new_detour_gets_no_copy),
-        REQUEST(test_a_loss_on_a_busy_link_is_retried),
-        RESPONSE(test_a_loss_on_a_busy_link_is_retried),
-        REQUEST(test_a_stalled_link_holds_nothing_back),
-        RESPONSE(test_a_stalled_link_holds_nothing_back),
-        REQUEST(test_a_closed_link_holds_nothing_back),
-        RESPONSE(test_a_closed_link_holds_nothing_back),
-        REQUEST(test_a_new_leader_is_asked_at_once),
-        RESPONSE(test_the_next_call_in_a_slot_is_answered),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }
