@@ -272,10 +272,6 @@ enum status lc__decode_error(struct slice detail, struct lc_error *out) {
     if (r.status != STATUS_OK || st == STATUS_OK || st == STATUS_COUNT) { return STATUS_CORRUPT; }
     out->status = st;
     if (!out->has_action) { out->action = proto_action_of(st, txn.size > 0, out->home != 0); }
-    if (out->reason.size == 0) {
-        const char *reason = proto_reason_of(st, out->message);
-        if (reason != NULL) { out->reason = slice_from_string(reason); }
-    }
     out->settled = out->action == PROTO_ACTION_NEW_ID;
     return STATUS_OK;
 }

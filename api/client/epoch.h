@@ -9,7 +9,7 @@
 
 #include "api/client/lightcone.h"
 
-// Returns the newest epoch that the client has seen; 0 below cluster version 13. Epochs ascend, and
+// Returns the newest epoch that the client has seen, or 0. Epochs ascend, and
 // have up to 63 bits.
 uint64_t lc_client_epoch(struct lc_client *self);
 

@@ -12,17 +12,9 @@ enum { PAGE_VERSIONS = 1000 };
 
 enum status lc_history_check(const Lightcone__V1__KeyHistoryRequest *request,
                              const Lightcone__V1__KeyHistoryResponse *page, struct err *err) {
-    if (page->more && page->n_versions == 0) {
-        return err_set(err, STATUS_CORRUPT, "a page of the history is empty");
-    }
-    for (size_t i = 0; i < page->n_versions; i++) {
-        const Lightcone__V1__KeyVersion *version = page->versions[i];
-        if (version->timestamp >= request->before ||
-            (request->full && version->value.len < version->size)) {
-            return err_set(err, STATUS_NOT_SUPPORTED,
-                           "older pages and whole values of the history require cluster version "
-                           "12: upgrade all nodes and run `lightcone cluster upgrade`");
-        }
+    const size_t count = page->n_versions;
+    if (page->more && (count == 0 || page->versions[count - 1]->timestamp >= request->before)) {
+        return err_set(err, STATUS_CORRUPT, "a page of the history makes no progress");
     }
     return STATUS_OK;
 }

@@ -9,7 +9,7 @@
 #include "api/client/admin.h"
 #include "api/client/lightcone_history.h"
 
-// NOT_SUPPORTED if the node has ignored `before` or `full`. The request must have `before`.
+// CORRUPT if the next page would be the same. The request must have `before`.
 NODISCARD enum status lc_history_check(const Lightcone__V1__KeyHistoryRequest *request,
                                        const Lightcone__V1__KeyHistoryResponse *page,
                                        struct err *err);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // lightcone_history.h - liblightcone: the versions of a key, and who wrote them.
-// Invariants: needs cluster version 12. Nodes up to release 0.3 ignore notes.
+// Invariants: versions are visited from the newest to the oldest.
 // Ownership:  notes are copied. Writers live as long as their change or version.
 // Thread:     as for the commit, transaction or watch. lc_history waits.
 // See:        docs/how-to/ledger.md

@@ -30,7 +30,6 @@ enum { LC_OTHERS_MAX = 64 };
 uint32_t lc_row_others(const struct lc_row *row, struct lc_other *out, uint32_t capacity);
 
 // Returns whether a counter is a stock. Takes a row that was scanned or watched, or such a copy.
-// Always false below cluster version 12.
 bool lc_row_is_stock(const struct lc_row *row);
 
 // If a commit failed because its home could not take enough of a stock, returns the amount that

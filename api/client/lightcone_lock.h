@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// lightcone_lock.h - liblightcone: locks and leader election, built on expiring keys. Requires
-// cluster version 10.
+// lightcone_lock.h - liblightcone: locks and leader election, built on expiring keys.
 // Invariants: I1 each owner's fencing token is greater than any previous owner's. I2 a lost lock
 //             stays lost. I3 only the token and the condition prevent stale writes, because a
 //             process can pause right after checking its lock.

@@ -458,10 +458,6 @@ static void lc_prepare(const struct lc_link *self, struct lc_ending *ending) {
     lc__cluster_open(self->credentials, ending);
 }
 
-static const char *lc_why_foreign(const struct lc_link *self) {
-    return self->greeting.was_reset ? PROTO_RESET_MESSAGE : LC_FOREIGN;
-}
-
 // Cancels a call unless the connection has been greeted. Does not continue the greeting, which
 // could withdraw a verdict that the caller has just waited for. Mutex held.
 static void lc_guard(struct lc_link *self, grpc_call *call, uint64_t deadline_ns) {
@@ -471,10 +467,10 @@ static void lc_guard(struct lc_link *self, grpc_call *call, uint64_t deadline_ns
         return;
     }
     struct err why;
-    const bool foreign = verdict == LC_VERDICT_FOREIGN;
+    const bool rejected = lc__greeting_rejects(&self->greeting);
     (void)err_set(&why, STATUS_UNAVAILABLE, "%.80s: %s", self->address,
-                  foreign ? lc_why_foreign(self) : "the node cannot be reached");
-    const bool late = !foreign && lc__now_ns() >= deadline_ns;
+                  rejected ? self->greeting.refusal.message : "the node cannot be reached");
+    const bool late = !rejected && lc__now_ns() >= deadline_ns;
     (void)grpc_call_cancel_with_status(
         call, late ? GRPC_STATUS_DEADLINE_EXCEEDED : GRPC_STATUS_UNAVAILABLE, why.message, NULL);
     (void)lc_poll_channel(self, true);
@@ -496,7 +492,8 @@ grpc_call *lc__link_call(struct lc_link *self, const char *path, grpc_completion
 grpc_call *lc__link_route(struct lc_link *self, enum lc_route route, grpc_completion_queue *cq,
                           uint64_t deadline_ns, struct lc_ending *ending) {
     (void)pthread_mutex_lock(&self->mu);
-    const bool guarded = route != LC_ROUTE_HEALTH && route != LC_ROUTE_MAP;
+    const bool guarded = route == LC_ROUTE_MAP ? self->greeting.verdict == LC_VERDICT_UNSUPPORTED
+                                               : route != LC_ROUTE_HEALTH;
     if (!guarded) { (void)lc_poll_channel(self, true); }
     grpc_call *call = grpc_channel_create_registered_call(
         self->channel, NULL, 0, cq, self->handles[route], lc__timespec(deadline_ns), NULL);
@@ -509,7 +506,8 @@ grpc_call *lc__link_route(struct lc_link *self, enum lc_route route, grpc_comple
 // Once one link is refused the others are tried, too: a caller may keep to one node.
 bool lc__links_refusal(struct lc_link *const *links, uint32_t count, struct err *err) {
     uint32_t refused = 0;
-    bool foreign = false;
+    uint32_t unsupported = 0;
+    bool rejected = false;
     for (uint32_t i = 0; i < count; i++) {
         struct lc_link *link = links[i];
         (void)pthread_mutex_lock(&link->mu);
@@ -519,16 +517,21 @@ bool lc__links_refusal(struct lc_link *const *links, uint32_t count, struct err 
             (void)err_set(err, STATUS_UNAVAILABLE, "%.80s: %s", link->address,
                           link->refusal.message);
         }
-        if (link->greeting.verdict == LC_VERDICT_FOREIGN && refused == 0 && !foreign) {
-            foreign = true;
+        if (lc__greeting_rejects(&link->greeting) && refused == 0 && !rejected) {
+            rejected = true;
             (void)err_set(err, STATUS_UNAVAILABLE, "%s%.80s: %s",
-                          count > 1 ? "no usable node; " : "", link->address, lc_why_foreign(link));
+                          count > 1 ? "no usable node; " : "", link->address,
+                          link->greeting.refusal.message);
         }
+        unsupported += link->greeting.verdict == LC_VERDICT_UNSUPPORTED;
         (void)pthread_mutex_unlock(&link->mu);
     }
     for (uint32_t i = 0; refused > 0 && i < count; i++) {
         (void)lc__link_state(links[i], true);
     }
     if (refused > 0 && refused == count) { err->status = STATUS_UNAUTHENTICATED; }
-    return refused > 0 || foreign;
+    if (unsupported > 0 && unsupported == count && links[0]->credentials->epoch == 0) {
+        err->status = STATUS_NOT_SUPPORTED;
+    }
+    return refused > 0 || rejected;
 }

@@ -119,7 +119,7 @@ struct addrinfo *lc__resolve(const char *address);
 // Sets `why` with UNTRUSTED and REFUSED, to a message that follows the address.
 enum lc_finding lc__probe(const struct lc_probe *probe, struct err *why);
 
-// --- The greeting: a non-blocking check that a connection leads to the client's cluster ---
+// --- The greeting: a non-blocking check that a node is supported, and in the client's cluster ---
 // Invariants: the verdict is for one connection, so the owner resets it when that ends.
 // Ownership:  owns its call and completion queue. All zero is the initial state.
 // Thread:     guarded by the link's mutex.
@@ -128,7 +128,8 @@ enum lc_verdict {
     LC_VERDICT_PENDING,
     LC_VERDICT_OURS,
     LC_VERDICT_FOREIGN,
-    LC_VERDICT_FAILED,  // the node did not answer
+    LC_VERDICT_UNSUPPORTED,  // its release or its cluster version is too old
+    LC_VERDICT_FAILED,       // the node did not answer
 };
 
 struct lc_greeting {
@@ -136,7 +137,7 @@ struct lc_greeting {
     enum lc_verdict verdict;
     uint32_t node;  // 0 = not known
     bool serving;
-    bool was_reset;  // why the verdict is FOREIGN
+    struct err refusal;  // why the verdict is FOREIGN or UNSUPPORTED
     uint64_t began_ns;
     // Private.
     uint32_t step;
@@ -152,6 +153,8 @@ struct lc_greeting {
 bool lc__greeting_poll(struct lc_greeting *self, grpc_channel *channel,
                        struct lc_credentials *credentials);
 void lc__greeting_reset(struct lc_greeting *self);
+// Returns whether the verdict is FOREIGN or UNSUPPORTED.
+bool lc__greeting_rejects(const struct lc_greeting *self);
 
 // Returns whether a response, which may be NULL, is HealthCheckResponse{status: SERVING}.
 bool lc__is_serving(grpc_byte_buffer *response);
@@ -212,10 +215,11 @@ enum lc_reach lc__link_wait(struct lc_link *self, uint64_t until_ns);
 grpc_call *lc__link_call(struct lc_link *self, const char *path, grpc_completion_queue *cq,
                          uint64_t deadline_ns, struct lc_ending *ending);
 // Does the same for a frequent method, at less cost. Health checks and requests for the map, which
-// names its cluster, are sent in any case.
+// names its cluster, need no greeting. An unsupported node is not asked for the map.
 grpc_call *lc__link_route(struct lc_link *self, enum lc_route route, grpc_completion_queue *cq,
                           uint64_t deadline_ns, struct lc_ending *ending);
 
-// Returns whether TLS or another cluster keeps the client from one of the links, and then sets err
-// to the address and the cause: UNAUTHENTICATED when TLS fails at all of them, else UNAVAILABLE.
+// Returns whether TLS or the greeting keeps the client from one of the links, and then sets err to
+// the address and the cause. The status is UNAUTHENTICATED if TLS fails at all of them, and
+// NOT_SUPPORTED if all are too old and the client has not seen a newer node. Else it is UNAVAILABLE.
 bool lc__links_refusal(struct lc_link *const *links, uint32_t count, struct err *err);

@@ -29,7 +29,7 @@ struct taking {
     struct lc_observer *observer;
     uint64_t until_ns;
     bool given_up;
-    bool waits_in_node;  // after a lost race, unless the node cannot do that
+    bool waits_in_node;  // after a lost race
     struct err err;
 };
 
@@ -182,7 +182,7 @@ static enum status put_owner(struct taking *self) {
     if (self->waits_in_node && strcmp(lock->owner + LC_OWNER_DIGITS, " ") != 0) {
         const enum status st = acquire(self, txn);
         if (st == STATUS_OK || st == STATUS_CONDITION_FAILED) { return st; }
-        unknown = st != STATUS_NOT_SUPPORTED;
+        unknown = true;
     }
     self->waits_in_node = false;
     for (;;) {

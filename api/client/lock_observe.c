@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Only strong reads say which owner a key names. Data.Observe tells when to read again. Without it,
-// as on releases up to 0.3, the key is polled.
+// Only strong reads say which owner a key names. Data.Observe tells when to read again. If that
+// stream fails, the key is polled for a while.
 #include "api/client/follow.h"
 #include "api/client/homes.h"
 #include "api/client/lock_internal.h"

@@ -52,7 +52,7 @@ struct lc_scan {
     struct buf token;
     bool home_state;
     bool snapshot_per_page;
-    bool states_default;  // asks for one snapshot, which is not the default up to release 0.5
+    bool states_default;  // asks for one snapshot, which is not the default on release 0.5
 
     bool may_share;
     struct lc_guest *guest;  // awaits the first page, or NULL
@@ -320,13 +320,6 @@ static bool lc_scan_row(struct lc_scan *self, enum status *out_st) {
     return false;
 }
 
-// Older nodes give this error no reason, so only its text identifies it.
-static bool lc_needs_upgrade(const struct lc_error *error) {
-    static const char advice[] = "cluster upgrade";
-    return error->status == STATUS_FAILED_PRECONDITION && error->message.size > 0 &&
-           memmem(error->message.data, error->message.size, advice, sizeof(advice) - 1) != NULL;
-}
-
 // The stream ended. OK: the scan is over, or was taken up again.
 static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bool told,
                                  struct err *err) {
@@ -342,19 +335,12 @@ static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bo
     // This includes DEADLINE_EXCEEDED, with which a node ends a stream that is not being read.
     const bool may_retry = lc__error_may_retry(&error) && st != STATUS_CLOCK_AHEAD;
     const bool is_limited = slice_equal(error.reason, SLICE_LITERAL(PROTO_REASON_RATE_LIMITED));
-    const bool lacks_version = lc_needs_upgrade(&error);
     if (st == STATUS_DEADLINE_EXCEEDED && !self->seen) {
         lc__standby_timed_out(self->node, lc_quorum_keyspace(&self->options));
     }
     self->declined = error.action == PROTO_ACTION_NEXT_NODE;
     lc_scan_release(self);
     if (st == STATUS_OK) { return STATUS_OK; }
-    // Below cluster version 3, no node can choose one snapshot for a range.
-    if (lacks_version && self->states_default && self->options.at == 0) {
-        self->states_default = false;
-        lc_scan_connect(self);
-        return STATUS_OK;
-    }
     if (!lc_scan_extend(self) && self->refusal.status != STATUS_OK) {
         return err_set(err, self->refusal.status, "%s", self->refusal.message);
     }

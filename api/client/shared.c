@@ -272,7 +272,7 @@ static struct lc_shared *stream_for(struct lc_node *node, uint64_t now_ns) {
     if (now_ns > sharing->called_ns + BUSY_GAP_NS) { sharing->calls = 0; }
     sharing->called_ns = now_ns;
     sharing->calls += sharing->calls < BUSY_CALLS;
-    // Only a connection that has answered Hello has a node ID.
+    // A node that has not joined a cluster has no ID.
     if (sharing->calls < sharing->calls_min || lc__link_node(node->link) == 0 ||
         now_ns < node->shares_at_ns || node->client->closing) {
         return NULL;

@@ -100,7 +100,6 @@ static enum status next_delivery(struct lc_subscription *self, uint64_t until_ns
         if (!proto_fields_of(message, &fields)) { break; }
         self->visibility_ms = (uint32_t)fields.values[2];
         self->confirmed = fields.values[3];
-        if (fields.values[4] == 0) { lc__follow_confirm(&self->follow, UINT64_MAX); }
         proto_reader_init(&self->effects, message);
     }
     if (field.number == 1) { *out = delivery_of(proto_get_bytes(&self->effects, &field)); }

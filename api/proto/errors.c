@@ -44,8 +44,8 @@ enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_home
     return PROTO_ACTION_GIVE_UP;
 }
 
-// These errors reach a node from its peers, and a client from released nodes, as a status and a
-// message only. This is the one place that recognizes messages, and a test provokes each error.
+// These errors reach a node from its peers as a status and a message only. This is the one place
+// that recognizes messages, and a test provokes each error.
 static const struct {
     enum status status;
     const char *prefix;

@@ -46,5 +46,5 @@ enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_home
     "the client has seen; restart the client"
 
 // Returns the reason that follows from a node's status and unmodified message, or NULL. Clients can
-// use it where an error has no reason: on releases up to 0.3, and for STREAM_STALLED.
+// use it for STREAM_STALLED, whose error has no detail.
 const char *proto_reason_of(enum status st, struct slice message);

@@ -53,7 +53,7 @@ type conn struct {
 	responded   atomic.Bool // a call has ended or received a message since the supervisor's last sample
 	receivingAt moment      // when a large response was last seen arriving
 
-	unbatched atomic.Bool   // an older node has rejected an item, or a proxy the stream
+	unbatched atomic.Bool   // a node has rejected an item, or a proxy the stream
 	txns      atomic.Uint64 // numbers the transactions on Batch streams
 
 	mu       sync.Mutex // guards the rest and all Batch streams, and is taken before pool.mu
@@ -147,11 +147,14 @@ func (p *pool) connect(ctx context.Context, at endpoint, config *tls.Config, tok
 	c.ctx, c.cancel = context.WithCancel(p.ctx)
 	began = now()
 	hello, failure := p.hello(ctx, c)
+	if failure == nil {
+		c.region, c.rtt = hello.Region, now()-began+1 // never 0
+		failure = p.checkRelease(ctx, c, hello.Serving)
+	}
 	if failure != nil {
 		c.close(failure.Message)
 		return nil, nil, failure
 	}
-	c.region, c.rtt = hello.Region, now()-began+1 // never 0
 	return c, hello, nil
 }
 
@@ -161,15 +164,40 @@ func (p *pool) hello(ctx context.Context, c *conn) (*pb.HelloResponse, *Error) {
 	response := new(pb.HelloResponse)
 	if err := p.unary(ctx, c, "Data/Hello", nil, response, nil); err != nil {
 		if err.Status == ErrNotSupported {
-			return nil, tooOld(c.address)
+			return nil, nodeError(ErrNotSupported, c.address, "the server is not a Lightcone node, or runs release 0.3 or earlier, %s", releaseRemedy)
 		}
 		return nil, err
 	}
 	return response, p.identify(c.address, response.ClusterId)
 }
 
-func tooOld(address string) *Error {
-	return nodeError(ErrNotSupported, address, "the Go client needs a Lightcone node newer than release 0.3; upgrade the node, or check the address")
+const (
+	clusterVersionMin = 13
+	startupTimeout    = time.Second // A node that is not serving may be stuck in its startup.
+	releaseRemedy     = "but this client needs 0.5 or later; upgrade the cluster, or use a client of the node's release"
+)
+
+// checkRelease refuses a node that is too old. A node of 0.5 that is not serving may have an incomplete
+// catalog, and thus too low a version. Later releases enforce the version themselves.
+func (p *pool) checkRelease(ctx context.Context, c *conn, serving bool) *Error {
+	if p.epoch.Load() != 0 { // An epoch proves that the cluster is recent enough.
+		return nil
+	}
+	if !serving {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, startupTimeout)
+		defer cancel()
+	}
+	status := new(pb.ClusterStatusResponse)
+	_ = p.unary(ctx, c, "Admin/ClusterStatus", nil, status, nil) // The caller's request gets its own error.
+	switch {
+	case status.Version == "0.4":
+		return nodeError(ErrNotSupported, c.address, "the node runs release 0.4, %s", releaseRemedy)
+	case status.Version == "0.5" && serving && status.ClusterVersion < clusterVersionMin:
+		return nodeError(ErrNotSupported, c.address, "the node runs release 0.5 at cluster version %d, but this client needs version %d; "+
+			"run `lightcone cluster upgrade` with the CLI of 0.5", status.ClusterVersion, clusterVersionMin)
+	}
+	return nil
 }
 
 // dial is connect with the current credentials. If TLS may be at fault, it finds out how, using

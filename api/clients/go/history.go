@@ -67,9 +67,6 @@ func (db *DB) History(ctx context.Context, key string, before Timestamp) *Iterat
 			return false, nil
 		}
 		v := page.Versions[0]
-		if v.Timestamp >= request.Before || uint64(len(v.Value)) < v.Size {
-			return false, errorf(ErrNotSupported, "history requires cluster version 12; see `lightcone cluster upgrade`")
-		}
 		request.Before, page.Versions = v.Timestamp, page.Versions[1:]
 		*item = Version{Timestamp: Timestamp(v.Timestamp), ExpiresAt: Timestamp(v.ExpiresAt), Writers: toWriters(v.Writers)}
 		if v.Kind != pb.VersionKind_VERSION_KIND_DELETE {

@@ -134,7 +134,7 @@ func increment(key string, amount int64, returnsValue bool, options []CounterOpt
 			return Op{err: err}
 		}
 	}
-	if i.TtlMs == 0 && !returnsValue { // A merge needs no recent cluster version.
+	if i.TtlMs == 0 && !returnsValue {
 		merge := &pb.Merge{Key: i.Key, Type: pb.MergeType_MERGE_TYPE_COUNTER, Amount: amount, Min: i.Min, Max: i.Max}
 		return Op{key: key, mutation: &pb.Mutation{Kind: &pb.Mutation_Merge{Merge: merge}}}
 	}

@@ -102,7 +102,7 @@ export interface GetOptions {
 export interface WatchOptions extends CallOptions, RangeOptions {
   /** Sets `Change.oldValue`. */
   oldValues?: boolean;
-  /** Delivers expiries as deletes. Default: if the cluster can. With `true`, an older cluster throws NotSupported. */
+  /** Delivers expiries as deletes. Default: true. */
   expirations?: boolean;
   /** Buffers an in-place restore in memory, and delivers it in one batch. */
   atomicRestores?: boolean;

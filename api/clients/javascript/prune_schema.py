@@ -6,7 +6,7 @@ The client parses it whenever it loads, and most of the schema serves Admin meth
 import re
 import sys
 
-ADMIN_METHODS = "KeyspaceCreate KeyspaceList TopicCreate TopicAlter TopicDelete TopicList KeyHistory MapGet".split()
+ADMIN_METHODS = "KeyspaceCreate KeyspaceList TopicCreate TopicAlter TopicDelete TopicList KeyHistory ClusterStatus".split()
 DEFINITION = re.compile(r"^(?:service|message|enum) (\w+) \{(?:\}|.*?^\})\n", re.MULTILINE | re.DOTALL)
 METHOD = re.compile(r"^ +rpc (\w+)\([^;]*;\n", re.MULTILINE)
 

@@ -64,6 +64,16 @@ cluster_test(
 )
 
 cluster_test(
+    name = "greeting_test",
+    data = FIXTURES,
+    slow = [
+        "AsyncioTest",
+        "GoTest",
+        "RoutingCliTest",
+    ],
+)
+
+cluster_test(
     name = "reset_test",
     data = FIXTURES,
     slow = [
@@ -92,7 +102,7 @@ cluster_test(
         ("faults_test", 5),
         ("keepalive_test", 3),
         ("narrow_test", 4),
-        ("released_test", 2),
+        ("released_test", 1),
         ("secure_test", 1),
         ("together_test", 2),
     ]

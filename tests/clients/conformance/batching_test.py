@@ -72,7 +72,7 @@ class Batched:
         self.assertEqual(self.connect(relay).transact(body)[1], 2)
         self.assertEqual(self.stored.rows(), {b"b": b"1", b"x": b"1"})
 
-    def test_a_released_node_behind_a_proxy_gets_separate_calls(self):
+    def test_a_node_that_rejects_items_gets_separate_calls(self):
         def downgrade(message):
             if message.method == "Batch" and message.is_request:
                 for item in message.body.items:

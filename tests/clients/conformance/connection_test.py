@@ -25,7 +25,7 @@ class Identity:
         self.stored = Keyspace(behind_tunnel)
         stranger, db = self.stranger(), self.connect(behind_tunnel.addresses)
         db("burst", prefix=b"k", count=200, value=b"v")
-        db.increment(b"a") if self.client in COMMANDS else db.commit(add(b"a"))  # Release 0.2 has no increment.
+        db.increment(b"a") if self.client in COMMANDS else db.commit(add(b"a"))
         self.assertEqual((db.get(b"a"), len(db.scan()), len(self.stored.rows())), (b"1", 201, 201))
         for keyspace in stranger.node.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=120).keyspaces:
             stranger.name = keyspace.name  # Requests may name a keyspace by its number.

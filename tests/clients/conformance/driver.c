@@ -256,24 +256,13 @@ static json_t *do_count(void) {
     return st != STATUS_OK ? failed(st) : json_pack("{sI}", "count", (json_int_t)count);
 }
 
-// Release 0.2 reports only the number of the condition, or of the mutation after those.
-static struct slice failed_key(const struct lc_commit *commit, uint32_t index) {
-    if (index < commit->condition_count) { return commit->conditions[index].key; }
-    index -= commit->condition_count;
-    return index < commit->mutation_count ? commit->mutations[index].key : SLICE_EMPTY;
-}
-
 static json_t *do_commit(void) {
     struct lc_commit commit = {.keyspace = keyspace};
     commit.txn = has(order, "txn_id") ? bytes(order, "txn_id").data : NULL;
     commit.mutations = mutations(&commit.mutation_count);
     commit.conditions = conditions(&commit.condition_count);
     struct lc_reply reply;
-    if (lc_commit_noted_wait(client, &commit, text(order, "note"), 0, &reply) ==
-            STATUS_CONDITION_FAILED &&
-        reply.result.conflict_key.size == 0) {
-        reply.result.conflict_key = failed_key(&commit, reply.result.failed_condition);
-    }
+    (void)!lc_commit_noted_wait(client, &commit, text(order, "note"), 0, &reply);
     return outcome(&reply, json_pack("{so}", "timestamp", decimal(reply.result.timestamp)));
 }
 

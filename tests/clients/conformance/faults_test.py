@@ -295,21 +295,6 @@ class Faults(Calls):
             return lambda: self.assertEqual(self.stored.messages(topic), [])
         self.sweep(scenario)
 
-    # Regression: during an upgrade behind a proxy, the scan started over and repeated its rows.
-    def test_a_scan_resumes_on_a_node_that_ignores_its_cursor(self):
-        def downgrade(message):
-            if message.method == "Scan" and plan.has_harmed:
-                message.body.ClearField("cursor")
-            plan(message)
-        rows, plan = [(bytes([letter]), b"v") for letter in b"abijxy"], Plan(("Scan", "response", 2), Message.lose)
-        self.stored.write(dict(rows))
-        db = self.connect(self.relay(downgrade))
-        if self.client == "Go":  # It needs nodes of its own release.
-            self.fails("NOT_SUPPORTED", db.scan)
-        else:
-            self.assertEqual(db.scan(), rows)
-        self.assertTrue(plan.has_harmed)
-
     def test_a_watch_that_breaks_inside_a_commit_shows_it_once(self):
         db, keys = self.connect(self.relay(plan := Plan(("Watch", "response", 2), Message.lose))), [b"a%d" % number for number in range(8)]
         db("watch", name="watch", prefix=b"a")
@@ -330,16 +315,16 @@ class Faults(Calls):
         self.assertEqual(self.stored.get(b"lock"), b"f" * 32)
 
     def test_a_distant_waiter_gets_a_busy_lock(self):
-        def compete(rival):
+        def compete(competitor):
             while not stop.is_set():
-                rival("lock", name="lock", key=b"lock", text="rival", ttl_ms=LONG, wait_ms=LONG)
+                competitor("lock", name="lock", key=b"lock", text="competitor", ttl_ms=LONG, wait_ms=LONG)
                 turns.append(stop.wait(0.1))
-                rival("close", on="lock")
+                competitor("close", on="lock")
         stop, turns, pool = threading.Event(), [], self.enterContext(concurrent.futures.ThreadPoolExecutor())
         for _ in range(3):
             self.addCleanup(pool.submit(compete, self.connect(client="JavaScript")).result)
         self.addCleanup(stop.set)
-        wait(lambda: len(turns) > 6, 120, "the rivals")
+        wait(lambda: len(turns) > 6, 120, "the competitors")
         db = self.connect(self.relay(lambda message: time.sleep(0.2 * message.is_request) or message.forward()))
         token = db("lock", name="lock", key=b"lock", text="far", ttl_ms=LONG, wait_ms=150000)["token"]
         self.assertEqual(db("get", key=b"lock")["row"]["version"], token)
@@ -355,11 +340,11 @@ class Faults(Calls):
     def test_a_lock_that_expires_before_its_answer_is_not_held(self):
         def outlast(message):
             if not is_taken and (is_outcome(message) or message.method == "Acquire" and not message.is_request):
-                is_taken.append(rival("lock", name="lock", key=b"lock", text="rival", ttl_ms=LONG, wait_ms=LONG))
+                is_taken.append(competitor("lock", name="lock", key=b"lock", text="competitor", ttl_ms=LONG, wait_ms=LONG))
             message.forward()
-        rival, is_taken = self.connect(), []
+        competitor, is_taken = self.connect(), []
         self.fails("LOCK_BUSY", self.connect(self.relay(outlast)), "lock", name="lock", key=b"lock", text="", ttl_ms=100, wait_ms=0)
-        self.assertTrue(self.stored.get(b"lock").endswith(b" rival"))
+        self.assertTrue(self.stored.get(b"lock").endswith(b" competitor"))
 
 
 class LargeCommits:

@@ -34,12 +34,6 @@ def collected():
     return cluster, stored
 
 
-def as_old_node(message):
-    if message.method == "KeyHistory" and message.is_request:
-        message.body.before, message.body.full = 0, False
-    message.forward()
-
-
 class History:
     def test_notes_reach_history_and_watches(self):
         db, txn_id = self.connect(), os.urandom(16)
@@ -61,14 +55,12 @@ class History:
 
 
 class Pages(History):
-    def test_history_is_complete_or_fails(self):
+    def test_history_is_complete(self):
         self.stored, versions = long_history()
         db = self.connect(relay := self.relay())
         self.assertTrue(db("history", key=b"a")["versions"] == versions)
         self.assertLess(max(message.body.ByteSize() for message in relay.messages if message.method == "KeyHistory"), MIB + 1000)
         self.assertEqual(db("history", key=b"a", before=versions[-3]["timestamp"])["versions"], versions[-2:])
-        relay.rule = as_old_node
-        self.fails("NOT_SUPPORTED", db, "history", key=b"a")
 
     def test_pages_never_mix_two_keyspaces(self):
         def swap_once(message):
@@ -111,7 +103,7 @@ class CliTest(Case):
         items = json.loads(document)["versions"] + [it for it in map(json.loads, objects.splitlines()) if "key" in it]
         self.assertEqual([by["note"] for it in items for by in it["writers"]], [NOTE] * 11)
 
-    def test_history_is_complete_or_fails(self):
+    def test_history_is_complete(self):
         stored, versions = long_history()
         words = "history", stored.name, "a"
         shown = json.loads(self.command(*words, "--all", "--full", "--format", "json").stdout)
@@ -121,12 +113,8 @@ class CliTest(Case):
         before = self.command(*words, "--limit", "1000").stderr.split()[-1]
         self.assertEqual([line.split()[-1] for line in self.command(*words, "--before", before).stdout.splitlines()], ["VALUE", *"876543210"])
         self.assertEqual(json.loads(self.command(*words, "--before", "0", "--format", "json").stdout)["versions"], [])
-        old = self.relay(as_old_node).address
-        self.assertEqual(cli(*words, address=old).stdout, self.command(*words).stdout)
-        for option in ("--all", "--full"):
-            self.assertIn("cluster upgrade", cli(*words, option, address=old, check=False).stderr)
 
-    def test_a_released_request_gets_its_limit(self):
+    def test_a_request_without_paging_gets_its_limit(self):
         for _ in range(300):
             self.stored.write({b"a": bytes(4096)})
         request = pb.KeyHistoryRequest(keyspace=self.stored.name, key=b"a", limit=300, value_size_max=4096)

@@ -84,6 +84,9 @@ class Call:
         self._has_ended = True
         self.to_client.put((code, text, trailers))
 
+    def headers(self):
+        return self._responses.initial_metadata()
+
     def _client_has_gone(self):
         self.end(grpc.StatusCode.CANCELLED)
         self._unanswered.release()
@@ -118,6 +121,8 @@ class Call:
 
 
 class Relay(Proxy):
+    passes_epoch = True  # with Hello; no other response keeps its headers
+
     def __init__(self, target, rule=Message.forward):
         self.rule, self.messages, self._held, self._errors = rule, [], [], []
         self.thawed = threading.Event()
@@ -133,6 +138,8 @@ class Relay(Proxy):
     def serve(self, path, requests, context):
         call = Call(self, path, requests, context)
         while isinstance(item := call.to_client.get(), bytes):
+            if call.method == "Hello" and self.passes_epoch:
+                context.send_initial_metadata(call.headers())
             yield item
         code, text, trailers = item
         context.set_trailing_metadata(trailers)

@@ -1,26 +1,30 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Today's clients with the nodes of each release since 0.2."""
+"""Today's clients with the nodes of release 0.5."""
 import subprocess
 
 import calls_test
 import connection_test
 import faults_test
-from case import SHORT, for_clients, put
+from case import COMMANDS, LIBRARIES, Keyspace, for_clients, start_cluster
 from cluster import ROOT
+
+PROGRAM = subprocess.check_output([ROOT / "tests/upgrade/former", "ae4b5e5"], text=True).strip() + "/lightconed"
 
 
 class Cases(calls_test.Released, connection_test.Sessions, faults_test.Outcomes):
     pass
 
 
-class Refusal:
-    def test_an_old_node_is_refused(self):
-        self.assertIn("upgrade", self.fails("NOT_SUPPORTED UNAVAILABLE", self.connect(timeout_ms=SHORT).commit, put(b"a")).message)
+class OldCluster:
+    def setUp(self):
+        self.cluster = start_cluster(self.enterContext, 1, PROGRAM, extra="dev_max_cluster_version: 12")
+        self.stored = Keyspace(self.cluster)
+
+    def test_a_cluster_below_version_13_is_refused(self):
+        refusal = self.fails("NOT_SUPPORTED", lambda: self.connect().increment(b"a"))
+        self.assertRegex(refusal.message, "release 0.5 at cluster version 12.*lightcone cluster upgrade")
         self.assertEqual(self.stored.rows(), {})
 
 
-for suffix, release, go_cases in (("Release2", "1cc20c6", Refusal), ("Release3", "db2454d", Refusal), ("Release4", "74287c2", Cases),
-                                  ("Release5", "ae4b5e5", Cases)):
-    program = subprocess.check_output([ROOT / "tests/upgrade/former", release], text=True).strip() + "/lightconed"
-    for_clients(globals(), Cases, ("C", "Python", "JavaScript"), suffix, program=program)
-    for_clients(globals(), go_cases, ("Go",), suffix, program=program)
+for_clients(globals(), Cases, ("C", "Python", "JavaScript", "Go"), program=PROGRAM)
+for_clients(globals(), OldCluster, LIBRARIES + COMMANDS, "OldCluster")

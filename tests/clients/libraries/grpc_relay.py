@@ -39,8 +39,16 @@ class Relay(Proxy):
             return grpc.stream_stream_rpc_method_handler(lambda requests, context: self._transact(path, requests, context))
         if name in ("Batch", "Scan", "Watch", "Subscribe", "Observe"):
             return grpc.stream_stream_rpc_method_handler(lambda requests, context: self._answers(path, name, requests, context))
+        if name == "Hello":
+            return grpc.unary_unary_rpc_method_handler(lambda _, context: self._step(name, lambda: self._hello(path, context), context))
         return grpc.unary_unary_rpc_method_handler(
             lambda request, context: self._step(name, lambda: self.node.unary_unary(path)(request, timeout=60), context))
+
+    def _hello(self, path: str, context: Any) -> bytes:
+        """Passes on the node's epoch, without which the client would ask for its release."""
+        response, call = self.node.unary_unary(path).with_call(b"", timeout=60, metadata=[("lightcone-epoch", "0" * 16)])
+        context.send_initial_metadata(call.initial_metadata())
+        return bytes(response)
 
     def _step(self, name: str, forward: Forward, context: Any) -> bytes:
         self.steps.append(Step(name, time.monotonic(), dict(context.invocation_metadata())))
@@ -108,7 +116,8 @@ class Relay(Proxy):
     @staticmethod
     def overloaded(retry_after_ms: int, in_reply: bool = False) -> Rule:
         def refuse(forward: Forward, context: Any) -> bytes:
-            detail = pb.ErrorDetail(status="OVERLOADED", message="too much in flight", retry_after_ms=retry_after_ms, retryable=True)
+            detail = pb.ErrorDetail(status="OVERLOADED", message="too much in flight", retry_after_ms=retry_after_ms, retryable=True,
+                                    action=pb.ACTION_SAME_NODE)
             if in_reply:
                 return pb.TransactResponse(error=detail).SerializeToString()
             context.set_trailing_metadata([("lightcone-error-bin", detail.SerializeToString())])

@@ -58,8 +58,8 @@ class LocalTest(unittest.TestCase):
 
     # Regression: these imports of release 0.2 failed.
     def test_classes_stay_in_their_modules(self):
-        self.assertEqual((lightcone.lock.Lock, lightcone.transaction.Transaction, lightcone.watch.Watch, lightcone.expiry.End),
-                         (lightcone.Lock, lightcone.Transaction, lightcone.Watch, int | datetime.datetime))
+        self.assertEqual((lightcone.lock.Lock, lightcone.transaction.Transaction, lightcone.watch.Watch),
+                         (lightcone.Lock, lightcone.Transaction, lightcone.Watch))
 
     # Regression: tools that unwrap methods, such as Mock(spec=...) in newer Pythons, took them for async.
     def test_blocking_methods_do_not_look_async(self):
@@ -99,7 +99,7 @@ class LeasesTest(unittest.TestCase):
         self.message = self.leases.take(0)
 
     def confirm(self, count):
-        self.leases.on_response(pb.SubscribeResponse(visibility_ms=30000, confirms=True, confirmed=count), 0)
+        self.leases.on_response(pb.SubscribeResponse(visibility_ms=30000, confirmed=count))
 
     def deliver(self, *keys):
         for key in keys:
@@ -107,7 +107,7 @@ class LeasesTest(unittest.TestCase):
 
     def sent_at(self, now):
         self.leases.renew(now)
-        return {it.effect.key: "unstarted" if it.unstarted else it.WhichOneof("outcome") for it in self.leases.outgoing(now, 100)}
+        return {it.effect.key: "unstarted" if it.unstarted else it.WhichOneof("outcome") for it in self.leases.outgoing(100)}
 
     def test_a_hung_job_releases_the_others_and_then_itself(self):
         self.assertEqual([self.sent_at(now) for now in (10, 30, 100, 110)],
@@ -123,7 +123,7 @@ class LeasesTest(unittest.TestCase):
         self.leases.answer(self.message, pb.Answer(done=True), 1)
         self.sent_at(2)
         self.confirm(2)
-        self.leases.on_end(is_clean=False, has_responded=True)
+        self.leases.on_end(is_clean=False)
         self.leases.on_connect(3)
         self.assertEqual(self.sent_at(3), {b"a": "done", b"b": "unstarted"})
         self.confirm(1)
@@ -134,7 +134,7 @@ class LeasesTest(unittest.TestCase):
         self.sent_at(100)
         self.leases.on_delivery(lightcone.Effect("t", pb.WaitingEffect(effect=pb.Effect(key=b"a"), tries=3), None), 101)
         self.leases.answer(self.message, pb.Answer(refused="bad"), 102)
-        self.assertEqual(([(it.refused, it.tries) for it in self.leases.outgoing(102, 100)], self.leases.prefetched), ([("bad", 3)], {}))
+        self.assertEqual(([(it.refused, it.tries) for it in self.leases.outgoing(100)], self.leases.prefetched), ([("bad", 3)], {}))
 
     def test_a_duplicate_delivery_does_not_run(self):
         self.deliver(b"a", b"b")
@@ -373,19 +373,15 @@ class SlowTest(JobCase):
         self.assertEqual(self.waiting(), [])
 
     def test_a_mirror_resynchronizes_expires_keys_and_reports_failures(self):
-        def old_node(forward, context):
-            response = pb.WatchResponse.FromString(forward())
-            return pb.WatchResponse(changes=[it for it in response.changes if not it.expired], resolved=response.resolved).SerializeToString()
         relay = self.relay()
         db = self.enterContext(lightcone.connect(self.url(relay.address), timeout=120))
         self.db.commit(put("k1", "1"), put("other", ""))
         mirror = db.mirror("k")
         self.assertEqual(mirror, {b"k1": b"1"})
-        relay.rules["Watch"] = itertools.chain([refusal("SNAPSHOT_TOO_OLD")], itertools.repeat(old_node))
+        relay.rules["Watch"] = iter([refusal("SNAPSHOT_TOO_OLD")])
         wait(lambda: relay.calls["Scan"] > 1, 60, "the second scan")
         mirror.wait_for(self.db.commit(lightcone.delete("k1"), put("k2", "2"), put("k3", "3", ttl=0.5)) + (500_000 << 12) + 4096)
         self.assertEqual(mirror, {b"k2": b"2"})
-        self.assertRaises(lightcone.NotSupported, db.watch(expirations=True).start)
         relay.rules["Watch"] = itertools.repeat(refusal("PERMISSION_DENIED"))
         self.assertRaises(lightcone.PermissionDenied, mirror.wait_for, 2**63)
         self.assertRaises(lightcone.PermissionDenied, mirror.get, "k2")

@@ -10,7 +10,7 @@ from google.protobuf import descriptor_pb2  # type: ignore[import]
 METHODS = {
     "Data": "Hello Read Scan Count Commit TxnStatus Batch Transact Watch Acquire Observe",
     "Outbox": "Show Subscribe Tally Amend",
-    "Admin": "KeyspaceCreate TopicCreate TopicAlter KeyHistory",
+    "Admin": "KeyspaceCreate TopicCreate TopicAlter KeyHistory ClusterStatus",
 }
 PACKAGE = "lightcone.goclient"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Creates keyspaces and topics, and deletes topics. All calls are idempotent.
 'use strict';
-const { FailedPrecondition, InvalidArgument, NotSupported, Unavailable } = require('./errors.js');
+const { FailedPrecondition, InvalidArgument, Unavailable } = require('./errors.js');
 const { endOf } = require('./expiry.js');
 const { checkType, toFlag, toInteger } = require('./options.js');
 const { toKeys } = require('./values.js');
@@ -39,11 +39,7 @@ async function createKeyspace(call, name, options) {
   checkType(name, 'string', 'the keyspace name');
   if (shards && splits.length > 0) throw new InvalidArgument('createKeyspace takes shards or splits, not both');
   const select = ({ keyspaces }) => keyspaces.find((it) => it.name.split('@')[0] === name && !it.deletion);
-  const isCreated = await change(call, 'KeyspaceCreate', request, 'ALREADY_EXISTS').catch(async (error) => {
-    // Below cluster version 12, a node refuses `strict` before it looks for the keyspace.
-    if (error instanceof FailedPrecondition && select(await call.ask('KeyspaceList', {}))) return false;
-    throw error;
-  });
+  const isCreated = await change(call, 'KeyspaceCreate', request, 'ALREADY_EXISTS');
   const keyspace = await find(call, 'KeyspaceList', {}, select);
   if ((options.strict ?? keyspace.strict) !== keyspace.strict) {
     throw new FailedPrecondition(`keyspace ${name} exists with strict ${keyspace.strict}, which cannot be changed`);
@@ -67,11 +63,7 @@ async function createTopic(call, name, options) {
   const isCreated = await change(call, 'TopicCreate', topic, 'ALREADY_EXISTS');
   const actual = await find(call, 'TopicList', topic, ({ topics }) => topics.find((it) => it.name === name));
   if (TOPIC.every((setting) => [undefined, Number(actual[setting])].includes(settings[setting]))) return isCreated;
-  // Release 0.2 ignores deliveriesMax. With a setting that it knows, it at least responds with the topic.
-  const altered = await call.ask('TopicAlter', { ...topic, ...settings, refusalsMax: settings.refusalsMax ?? actual.refusalsMax });
-  if (settings.deliveriesMax && !altered.topic.deliveriesMax) {
-    throw new NotSupported(`topic ${name} exists, but deliveriesMax requires cluster version 11; see \`lightcone cluster upgrade\``);
-  }
+  await call.ask('TopicAlter', { ...topic, ...settings });
   return isCreated;
 }
 

@@ -27,7 +27,7 @@ async function unary(stream, link, method, request, options) {
   return read ?? commit;
 }
 
-// Behind a proxy, the stream may have reached a release that cannot batch scans and transactions.
+// Behind a proxy, the stream may have reached a node that does not accept scans and transactions as items.
 function rejection(link, detail) {
   if (detail.status !== 'INVALID_ARGUMENT' || detail.field !== 'request') return fromDetail(detail, link.address);
   link.batcher.stop();

@@ -25,7 +25,7 @@ class Batcher {
 
   // Returns undefined if the request needs a call of its own.
   streamFor(nodes, link, method, size, now) {
-    if (link.isLegacy || !link.isGreeted || !(size <= SIZES_MAX.get(method))) return undefined;
+    if (!link.isGreeted || !(size <= SIZES_MAX.get(method))) return undefined;
     const isOpen = this.#stream && !this.#stream.explain;
     this.#streak = isOpen || now - Math.max(this.#calledAt, link.progressAt) < IDLE_MS ? this.#streak + 1 : 1;
     this.#calledAt = now;

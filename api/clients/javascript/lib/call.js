@@ -6,7 +6,7 @@ const homes = require('./homes.js');
 const wire = require('./wire.js');
 const { sleep } = require('./abort.js');
 const {
-  DeadlineExceeded, InvalidArgument, NotSupported, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome, actionOf, wantsFailover, withMessage,
+  DeadlineExceeded, InvalidArgument, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome, actionOf, wantsFailover, withMessage,
 } = require('./errors.js');
 const { performance, runFakeTicks } = require('./clock.js');
 const { greet } = require('./greeting.js');
@@ -106,10 +106,6 @@ class Call {
     return Math.max(this.patience(now), Math.min(this.left(now) / 2, PATIENCE_MAX_MS));
   }
 
-  get isNodeLegacy() {
-    return this.#link?.isLegacy ?? false;
-  }
-
   // Calls `use` with a link to the right cluster. A node that was never reached thus leaves no doubt.
   #connected(use) {
     this.signal?.throwIfAborted();
@@ -150,7 +146,7 @@ class Call {
       return await (shared ? batched.unary(shared, link, method, request, options) : wire.unary(this.nodes, link, method, request, options));
     } catch (error) {
       if (error instanceof DeadlineExceeded && !error.fromNode && link.progressAt > began) this.#overtaken = error;
-      const isUnread = isAny(error, ResourceExhausted, NotSupported); // a proxy's 413, or an unknown method
+      const isUnread = error instanceof ResourceExhausted; // a proxy's 413
       this.isInDoubt ||= ['Commit', 'Acquire'].includes(method) && leavesDoubt(error) && !isUnread;
       throw error;
     }

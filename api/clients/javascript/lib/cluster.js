@@ -6,6 +6,7 @@ const { isIP } = require('node:net');
 const { performance } = require('./clock.js');
 
 const LOOKUP_INTERVAL_MS = 1000;
+const NO_EPOCH = '0'.repeat(16);
 
 const split = (address) => /^\[?(.*?)\]?:(\d+)$/.exec(address).slice(1);
 
@@ -26,8 +27,9 @@ async function lookUp(name) {
 class Cluster {
   id = ''; // in hex, of the first cluster that was reached; it never changes
   foreign = new Set(); // addresses that last led to another cluster
+  unsupported = new Set(); // addresses that last led to a node that is too old
   preferred; // the address that spreading chose, which ranks first
-  #epoch = '0'.repeat(16); // the newest seen; a node refuses it after a reset of all nodes
+  #epoch = NO_EPOCH; // the newest seen; a node refuses it after a reset of all nodes
   #lookups = 0; // in progress
   #resolved;
   #nextLookup; // by name; infinite during a lookup
@@ -40,6 +42,10 @@ class Cluster {
 
   get headers() {
     return { 'lightcone-epoch': this.#epoch, ...(this.id && { 'lightcone-cluster': this.id }) };
+  }
+
+  get hasEpoch() {
+    return this.#epoch !== NO_EPOCH;
   }
 
   // Listens to the `metadata` event of every call.
@@ -60,7 +66,7 @@ class Cluster {
   }
 
   alternatives(address) {
-    return this.others(address).filter((other) => !this.foreign.has(other));
+    return this.others(address).filter((other) => !this.foreign.has(other) && !this.unsupported.has(other));
   }
 
   // Returns the addresses that rank before this one.

@@ -308,14 +308,14 @@ class Database {
 
   #watch(call, range, options) {
     const { after, oldValues, expirations } = options;
-    const fields = { after: toTime(after, 'after'), oldValues: toFlag(oldValues, 'oldValues'), expirations: expirations !== false };
+    const fields = { after: toTime(after, 'after'), oldValues: toFlag(oldValues, 'oldValues'), expirations: expirations === undefined || toFlag(expirations, 'expirations') };
     fields.atomicRestores = toFlag(options.atomicRestores, 'atomicRestores');
     fields.writers = toFlag(options.writers, 'writers');
     if (toFlag(options.oldest, 'oldest') || after === 0n) {
       if (after) throw new InvalidArgument('a watch takes after or oldest, not both');
       Object.assign(fields, { after: '1', oldest: true });
     }
-    return new Watch(call, { keyspace: this.keyspace, ...range, ...fields }, toFlag(expirations, 'expirations'));
+    return new Watch(call, { keyspace: this.keyspace, ...range, ...fields });
   }
 
   async mirror(prefix, ...rest) {

@@ -59,7 +59,7 @@ for (const [name, kind] of Object.entries({ LightconeError, LockBusy, Duplicate,
 }
 const BY_STATUS = new Map([...Object.values(CLASSES).map((kind) => [kind.status, kind]), ['NOT_LEADER', Unavailable], ['STALE_SHARD_MAP', Unavailable]]);
 
-// Releases up to 0.3 send no action, and neither does gRPC.
+// For errors that do not come from a node.
 const DEFAULT_ACTIONS = new Map([
   [AbortedRetry, 'RUN_AGAIN'], [Overloaded, 'SAME_NODE'], [UnknownOutcome, 'RESOLVE'],
   ...[Unavailable, DeadlineExceeded, NoSpace, ClockAhead].map((kind) => [kind, 'NEXT_NODE']),
@@ -69,11 +69,8 @@ const details = new WeakMap(); // by error, what only this package needs
 
 // Returns what to do next, as a name of the schema's `Action` without its prefix.
 function actionOf(error) {
-  const told = ACTIONS.exec(details.get(error)?.action)?.[1];
-  if (told) return told;
-  if (error instanceof InvalidArgument && error.homes) return 'CHOOSE_HOME';
-  if (error instanceof Cancelled && error.fromNode) return error.txnId.length > 0 ? 'NEW_ID' : 'RESOLVE';
-  return DEFAULT_ACTIONS.get(error?.constructor) ?? 'GIVE_UP';
+  const action = ACTIONS.exec(details.get(error)?.action)?.[1];
+  return action ?? DEFAULT_ACTIONS.get(error?.constructor) ?? 'GIVE_UP';
 }
 
 const wantsFailover = (error) => ['NEXT_NODE', 'RESOLVE'].includes(actionOf(error));
@@ -83,6 +80,11 @@ const retryOf = (error) => (details.get(error)?.retry?.length > 0 ? details.get(
 
 function onSameNode(error) {
   details.set(error, { action: 'ACTION_SAME_NODE' });
+  return error;
+}
+
+function onNextNode(error) {
+  details.set(error, { action: 'ACTION_NEXT_NODE' });
   return error;
 }
 
@@ -107,12 +109,10 @@ function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId, h
   const Kind = BY_STATUS.get(status) ?? LightconeError;
   const subject = field === 'key' && key.length > 0 ? named(key) : field;
   const text = message.includes(subject) ? message : `${subject}: ${message}`;
-  // An older node answers an unknown mutation by listing those that it knows.
-  const hint = /mutations\[\d+\]$/.test(field) && message.includes('delete_range,') ? '; this write needs a newer release on the cluster' : '';
   const fields = { status, address, key, txnId, field, limit: Number(limit), retryAfterMs, reason, fromNode: true, ...(homes?.length > 0 && { homes }) };
-  const error = new Kind(text + hint, fields);
+  const error = new Kind(text, fields);
   details.set(error, { action, retry });
   return error;
 }
 
-module.exports = { LightconeError, LockBusy, Duplicate, ...CLASSES, actionOf, fromDetail, named, onSameNode, retryOf, wantsFailover, withMessage };
+module.exports = { LightconeError, LockBusy, Duplicate, ...CLASSES, actionOf, fromDetail, named, onNextNode, onSameNode, retryOf, wantsFailover, withMessage };

@@ -1,29 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
-// The first call on a connection. It checks that the node belongs to the right cluster, and that no other node would serve better.
+// The first call on a connection. It checks that the node is supported and in the right cluster, and that no other would serve better.
 'use strict';
 const liveness = require('./liveness.js');
 const wire = require('./wire.js');
 const { Notifier } = require('./abort.js');
-const { Cancelled, DeadlineExceeded, NotSupported, Unavailable } = require('./errors.js');
+const { Cancelled, DeadlineExceeded, NotSupported, Unavailable, onNextNode } = require('./errors.js');
 
-const NO_CHANGES = wire.encode('MapGet', { sinceVersion: String(2n ** 63n) });
+const EMPTY = Buffer.alloc(0);
+const CLUSTER_VERSION_MIN = 13;
+const STARTUP_TIMEOUT_MS = 1000; // A node that is not serving may be stuck in its startup.
+const RELEASE_REMEDY = "but this client needs 0.5 or later; upgrade the cluster, or use a client of the node's release";
 
-// Releases up to 0.3 have no Hello.
-async function askReleasedNode(nodes, link, options) {
-  link.isLegacy = true;
-  const { clusterId } = await wire.unary(nodes, link, 'MapGet', NO_CHANGES, options).catch((error) => {
-    if (nodes.cluster.id || !error.fromNode) throw error;
-    return { clusterId: '' }; // There is nothing to compare it with, and the caller's request gets its own error.
+// The refusal is final once all addresses have it, unless the client has seen a supported node.
+function unsupported({ cluster }, { address }, message) {
+  cluster.unsupported.add(address);
+  const error = new NotSupported(message, { address });
+  return !cluster.hasEpoch && cluster.addresses.every((it) => cluster.unsupported.has(it)) ? error : onNextNode(error);
+}
+
+// A node of 0.5 that is not serving may have an incomplete catalog, and thus too low a version. Later releases enforce it themselves.
+async function checkRelease(nodes, link, isServing, options) {
+  const timeoutMs = Math.min(options.timeoutMs, isServing ? Infinity : STARTUP_TIMEOUT_MS);
+  const { version, clusterVersion } = await wire.unary(nodes, link, 'ClusterStatus', EMPTY, { ...options, timeoutMs }).catch((error) => {
+    if (error instanceof Cancelled) throw error;
+    return {}; // The caller's request gets its own error.
   });
-  return { clusterId, serving: nodes.cluster.addresses.length === 1 || liveness.isServing(await wire.unary(nodes, link, 'Check', liveness.REQUEST, options)) };
+  if (version === '0.4') throw unsupported(nodes, link, `the node runs release 0.4, ${RELEASE_REMEDY}`);
+  if (version === '0.5' && isServing && clusterVersion < CLUSTER_VERSION_MIN) {
+    throw unsupported(nodes, link, `the node runs release 0.5 at cluster version ${clusterVersion}, but this client needs version `
+      + `${CLUSTER_VERSION_MIN}; run \`lightcone cluster upgrade\` with the CLI of 0.5`);
+  }
 }
 
 async function introduce(nodes, link, options) {
   const { cluster } = nodes;
   const { address } = link;
-  const { clusterId, serving } = await wire.unary(nodes, link, 'Hello', Buffer.alloc(0), options).catch((error) => {
+  const { clusterId, serving } = await wire.unary(nodes, link, 'Hello', EMPTY, options).catch((error) => {
     if (!(error instanceof NotSupported)) throw error;
-    return askReleasedNode(nodes, link, options);
+    throw unsupported(nodes, link, `the server is not a Lightcone node, or runs release 0.3 or earlier, ${RELEASE_REMEDY}`);
   });
   const id = clusterId.toString('hex');
   cluster.id ||= id;
@@ -38,6 +52,8 @@ async function introduce(nodes, link, options) {
     nodes.leave(link, successor);
     throw new Unavailable('the node is not serving', { address });
   }
+  if (!cluster.hasEpoch) await checkRelease(nodes, link, serving, options); // An epoch proves that the cluster is recent enough.
+  cluster.unsupported.delete(address);
   link.isGreeted = id !== ''; // A node that has not joined a cluster is asked again.
 }
 

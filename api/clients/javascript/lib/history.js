@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The versions of a key, and who wrote them.
 'use strict';
-const { NotSupported, SnapshotTooOld } = require('./errors.js');
+const { SnapshotTooOld } = require('./errors.js');
 const { serializable } = require('./json.js');
 
 const writersOf = (writers) => writers.map(({ txnId, user, note }) => ({ txnId, user, note }));
@@ -19,9 +19,7 @@ async function* versions(call, key, bound) {
     call.renew();
     const page = await call.ask('KeyHistory', { keyspace: call.keyspace, key, limit: 1000, before, full: true });
     if (!isFirst) await checkLastVersion(call, key, before);
-    for (const { kind, value, size, timestamp, expiresAt, writers } of page.versions) {
-      // Releases up to 0.3 ignore `before` and `full`.
-      if (timestamp >= before || value.length < size) throw new NotSupported('history requires cluster version 12; see `lightcone cluster upgrade`');
+    for (const { kind, value, timestamp, expiresAt, writers } of page.versions) {
       before = timestamp;
       yield serializable({ value: kind === 'VERSION_KIND_DELETE' ? undefined : value, timestamp, expiresAt, writers: writersOf(writers) });
     }

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The holder of a lock or leader of an election, and waiting for another one.
 'use strict';
-const { sleep } = require('./abort.js');
 const { HEARTBEAT_MS } = require('./call.js');
-const { InvalidArgument, NotSupported, named } = require('./errors.js');
+const { InvalidArgument, named } = require('./errors.js');
 const { serializable } = require('./json.js');
 
-const POLL_MS = 100; // between reads, with a node that has neither Acquire nor Observe
 const VALUE = /^([0-9a-f]{32})(?: (.*))?$/s;
 
 const leaderOf = (holder) => (holder ? serializable({ owner: holder.owner, text: String(holder.text), expiresAt: holder.expiresAt }) : undefined);
@@ -21,7 +19,8 @@ async function read(call, key) {
   return leaderOf({ owner, text, expiresAt: row.expiresAt });
 }
 
-async function* streamed(call, key) {
+async function* states(call, key) {
+  call.renew();
   for (;;) {
     let stream;
     try {
@@ -33,20 +32,10 @@ async function* streamed(call, key) {
         call.renew();
       }
     } catch (error) {
-      if (error instanceof NotSupported) return;
       await call.recover(error);
     } finally {
       stream?.close();
     }
-  }
-}
-
-async function* states(call, key) {
-  call.renew();
-  yield* streamed(call, key);
-  for (;;) {
-    yield await read(call, key);
-    await sleep(POLL_MS, call.signal);
   }
 }
 
@@ -65,4 +54,4 @@ async function* observe(call, key) {
   }
 }
 
-module.exports = { POLL_MS, leaderOf, read, observe };
+module.exports = { leaderOf, read, observe };

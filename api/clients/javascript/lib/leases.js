@@ -4,8 +4,6 @@
 
 const UNSTARTED = { laterMs: 1, unstarted: true };
 const ABANDONED = { laterMs: 0, reason: 'not acknowledged in time' };
-const ASSUMED_APPLIED_MS = 15000; // A node that does not confirm answers is finished with each after 10 s.
-const ASSUMED_RECEIVED_MS = 1000;
 
 class Leases {
   visibilityMs = 30000;
@@ -14,8 +12,6 @@ class Leases {
   #prefetched = new Set(); // those that the application has not seen
   #outgoing = [];
   #sequence = 0; // of the last answer on this stream
-  #confirms = false;
-  #heard = 0; // when the last response arrived
   #taken = 0; // when the application last asked for a message
   #keepaliveMs;
 
@@ -39,10 +35,10 @@ class Leases {
     this.#send(lease, outcome);
   }
 
-  #sendReliably(lease, outcome, now) {
+  #sendReliably(lease, outcome) {
     this.#send(lease, outcome);
     this.unconfirmed.delete(lease.name); // keeps the map in the order of sending
-    this.unconfirmed.set(lease.name, { lease, outcome, sequence: this.#sequence, sent: now });
+    this.unconfirmed.set(lease.name, { lease, outcome, sequence: this.#sequence });
   }
 
   // Removes and returns the answers to write to the stream.
@@ -50,14 +46,10 @@ class Leases {
     return this.#outgoing.splice(0, count);
   }
 
-  connected(now) {
+  connected() {
     this.#outgoing = [];
     this.#sequence = 0;
-    for (const { lease, outcome, sent } of [...this.unconfirmed.values()]) {
-      // Release 0.2 would apply a repeated `later` to the next delivery.
-      if (!this.#confirms && !outcome.done && this.#heard - sent > ASSUMED_RECEIVED_MS) this.unconfirmed.delete(lease.name);
-      else this.#sendReliably(lease, outcome, now);
-    }
+    for (const { lease, outcome } of [...this.unconfirmed.values()]) this.#sendReliably(lease, outcome);
     this.#held.forEach((lease) => this.#send(lease, { working: true }));
   }
 
@@ -68,27 +60,25 @@ class Leases {
 
   // The node closed the stream cleanly, which confirms all that was written to it.
   completed() {
-    this.#confirm(({ sequence }) => sequence <= this.#sequence - this.#outgoing.length);
+    this.#confirm(this.#sequence - this.#outgoing.length);
   }
 
-  #confirm(isApplied) {
+  #confirm(count) {
     for (const [name, answer] of this.unconfirmed) {
-      if (!isApplied(answer)) break;
+      if (answer.sequence > count) break;
       this.unconfirmed.delete(name);
     }
   }
 
-  receive({ effects, visibilityMs, confirms, confirmed }, now) {
+  receive({ effects, visibilityMs, confirmed }, now) {
     this.visibilityMs = visibilityMs || this.visibilityMs;
-    this.#confirms = confirms;
-    this.#heard = now;
     for (const delivery of effects) {
       const name = delivery.position + delivery.effect.key.toString('latin1');
       const lease = { name, delivery, received: now, renewed: now, touched: Infinity, isDetached: false, isOverdue: false, isAnswered: false };
       const owed = this.unconfirmed.get(name);
       const held = this.#held.get(name);
-      if (owed?.outcome.done || (confirms && owed?.lease.delivery.tries >= delivery.tries)) {
-        this.#sendReliably(owed.lease, owed.outcome, now);
+      if (owed?.outcome.done || owed?.lease.delivery.tries >= delivery.tries) {
+        this.#sendReliably(owed.lease, owed.outcome);
       } else if (held) {
         held.delivery.tries = Math.max(held.delivery.tries, delivery.tries);
       } else {
@@ -97,7 +87,7 @@ class Leases {
         this.#prefetched.add(lease);
       }
     }
-    this.#confirm(({ sequence, sent }) => (confirms ? sequence <= Number(confirmed) : now - sent > ASSUMED_APPLIED_MS));
+    this.#confirm(Number(confirmed));
   }
 
   // Reports whether the prefetched messages timed out, as after a blocked event loop.
@@ -133,7 +123,7 @@ class Leases {
       if (lease.isOverdue && !outcome.done) lease.delivery.tries = Math.max(lease.delivery.tries + 1, current?.delivery.tries ?? 0);
       lease.isAnswered = true;
       this.#forget(lease);
-      this.#sendReliably(lease, outcome, now);
+      this.#sendReliably(lease, outcome);
     }
   }
 
@@ -160,8 +150,6 @@ class Leases {
   // Hands back the prefetched messages.
   leave() {
     this.#prefetched.forEach((lease) => this.#release(lease, UNSTARTED));
-    // Release 0.2 would redeliver the others without backoff, so one that crashes its consumer would starve the rest.
-    if (!this.#confirms) this.#held.forEach((lease) => this.#release(lease, { laterMs: 0 }));
     this.#held.clear();
   }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Locks: keys that end unless their owner keeps them. docs/how-to/locks.md has the protocol, which all clients share.
+// Locks: keys that expire unless their owner renews them. docs/how-to/locks.md has the protocol, which all clients share.
 'use strict';
 const { randomBytes } = require('node:crypto');
 const { uptime } = require('node:os');
@@ -10,7 +10,7 @@ const { sleep } = require('./abort.js');
 const { checkCallOptions, mayRepeat } = require('./call.js');
 const { clearTimeout, performance, setTimeout } = require('./clock.js');
 const { DISPOSE } = require('./dispose.js');
-const { Cancelled, ConditionFailed, DeadlineExceeded, InvalidArgument, LightconeError, LockBusy, NotFound, NotSupported, UnknownOutcome, named } = require('./errors.js');
+const { Cancelled, ConditionFailed, DeadlineExceeded, InvalidArgument, LightconeError, LockBusy, NotFound, UnknownOutcome, named } = require('./errors.js');
 const { toMs } = require('./expiry.js');
 const { CALL, optionsOf } = require('./options.js');
 
@@ -21,7 +21,7 @@ const PAUSE_MS = 100;
 const SERVER_WAIT_MS = 5000; // per Acquire
 const CLEANUP_MS = 1000; // for each step of undoing an aborted acquisition
 const UNDO_MS = 10000; // the same, for one that has failed
-const MARK = '10cc10cc10cc'; // tells a restore that the value is a lock
+const MARK = '10cc10cc10cc'; // marks the value as a lock, for restores
 
 // Reads a clock that is never set and, on Linux, runs on while the machine sleeps.
 const now = process.platform === 'linux' ? () => uptime() * 1000 : () => performance.now();
@@ -33,10 +33,10 @@ class Lock {
   #text;
   #put;
   #sent; // when the last put that committed was first sent
-  #isOver = false; // lost or given back
+  #isOver = false; // lost or released
   #lost = new AbortController();
-  #keeping; // the timer of the next keep
-  #deadline; // the timer that tells the loss while a keep hangs
+  #renewal; // the timer of the next renewal
+  #deadline; // the timer that reports the loss while a renewal hangs
   #closed = () => this.#lose(new Cancelled('the database is closed'));
 
   constructor(call, key, ttlMs, text) {
@@ -81,7 +81,7 @@ class Lock {
 
   #stop() {
     this.#isOver = true;
-    clearTimeout(this.#keeping);
+    clearTimeout(this.#renewal);
     clearTimeout(this.#deadline);
     this.#call.nodes.atClose.delete(this.#closed);
   }
@@ -92,9 +92,9 @@ class Lock {
     this.#lost.abort(reason);
   }
 
-  #commit(mutation, condition, options, txnId = outcome.newTxnId()) {
+  #commit(mutation, condition, options) {
     const { keyspace, nodes } = this.#call;
-    const request = { keyspace, txnId, mutations: [mutation], conditions: [condition], hlc: nodes.newest };
+    const request = { keyspace, txnId: outcome.newTxnId(), mutations: [mutation], conditions: [condition], hlc: nodes.newest };
     return outcome.commit(this.#call.sequel(options), request, false);
   }
 
@@ -124,29 +124,15 @@ class Lock {
     return holder.leaderOf(response.holder);
   }
 
-  // Like `#acquire`, for releases up to 0.3.
-  async #putIfAbsent(call, txnId, waitMs) {
-    try {
-      this.token = await this.#commit(this.#put, mutations.absent(this.key), { signal: call.signal }, txnId);
-      return undefined;
-    } catch (error) {
-      if (!(error instanceof ConditionFailed)) throw error;
-    }
-    for (const end = now() + waitMs; ; await sleep(Math.min(holder.POLL_MS, end - now()), call.signal)) {
-      const rival = await holder.read(call, this.key);
-      if (!rival || now() >= end) return rival;
-    }
-  }
-
   // Tries once. Returns whether the lock is held, or else its holder, if that is known.
-  static async take(lock, { signal, waitMs, polls }) {
-    const call = lock.#call.sequel({ signal, timeoutMs: lock.#call.timeoutMs + (polls ? 0 : waitMs) });
+  static async take(lock, { signal, waitMs }) {
+    const call = lock.#call.sequel({ signal, timeoutMs: lock.#call.timeoutMs + waitMs });
     const txnId = outcome.newTxnId();
     try {
       lock.#sent = now();
-      const rival = await (polls ? lock.#putIfAbsent(call, txnId, waitMs) : lock.#acquire(call, txnId, waitMs));
-      if (!lock.token) return { rival };
-      if (now() > lock.#sent + lock.#ttlMs / 3) { // The answer was slow, so the key may have ended already.
+      const leader = await lock.#acquire(call, txnId, waitMs);
+      if (!lock.token) return { leader };
+      if (now() > lock.#sent + lock.#ttlMs / 3) { // The response was slow, so the key may already have expired.
         lock.#sent = now();
         await lock.#commit(lock.#put, lock.condition, { signal });
       }
@@ -164,7 +150,7 @@ class Lock {
 
   #plan(pauseMs = this.#left() - (this.#ttlMs * 2) / 3) {
     this.#watchDeadline();
-    if (!this.#isOver) this.#keeping = setTimeout(() => this.#keep(), Math.max(1, pauseMs));
+    if (!this.#isOver) this.#renewal = setTimeout(() => this.#renew(), Math.max(1, pauseMs));
   }
 
   #watchDeadline() {
@@ -172,12 +158,12 @@ class Lock {
     if (this.held) this.#deadline = setTimeout(() => this.#watchDeadline(), Math.max(1, Math.ceil(this.#left())));
   }
 
-  async #keep() {
+  async #renew() {
     if (!this.held) return;
     const sent = now();
     try {
       await this.#commit(this.#put, this.condition, { timeoutMs: Math.max(1, this.#left()) });
-      if (this.held) this.#sent = sent; // An answer after the deadline revives nothing.
+      if (this.held) this.#sent = sent; // A response after the deadline does not restore the lock.
       this.#plan();
     } catch (error) {
       if (error instanceof ConditionFailed) this.#lose(new ConditionFailed(`${named(this.key)}: the lock expired or has a new owner`, { key: this.key }));
@@ -194,20 +180,19 @@ async function take(call, key, text, { ttlMs = 15000, waitMs = Infinity, signal 
   if (!(toMs(waitMs, 'waitMs') >= 0)) throw new InvalidArgument(`the wait must be 0 or more, not ${waitMs}`);
   if (key.length === 0) throw new InvalidArgument('the lock key must not be empty');
   if (Buffer.byteLength(text ?? '') > TEXT_MAX) throw new InvalidArgument(`the text has ${Buffer.byteLength(text)} bytes; the limit is ${TEXT_MAX}`);
-  for (let end = now() + waitMs, polls = false; ;) {
+  for (const end = now() + waitMs; ;) {
     signal?.throwIfAborted();
     const lock = new Lock(call, key, ttlMs, text);
     try {
-      const { isHeld, rival } = await Lock.take(lock, { signal, polls, waitMs: Math.ceil(Math.min(Math.max(0, end - now()), SERVER_WAIT_MS)) });
+      const { isHeld, leader } = await Lock.take(lock, { signal, waitMs: Math.ceil(Math.min(Math.max(0, end - now()), SERVER_WAIT_MS)) });
       if (isHeld && !signal?.aborted) return lock;
       if (isHeld) await lock.release();
-      if (rival && now() >= end) throw new LockBusy(`${named(key)} is held by ${rival.owner} ${rival.text}`.trimEnd(), { key });
+      if (leader && now() >= end) throw new LockBusy(`${named(key)} is held by ${leader.owner} ${leader.text}`.trimEnd(), { key });
       if (lock.token && now() >= end) throw new LockBusy(`${named(key)} expired before the node responded: the TTL is too short`, { key });
     } catch (error) {
       signal?.throwIfAborted();
-      if (error instanceof NotSupported && !polls) polls = true;
-      else if (mayRepeat(error) && now() < end) await sleep(PAUSE_MS, signal);
-      else throw error;
+      if (!mayRepeat(error) || now() >= end) throw error;
+      await sleep(PAUSE_MS, signal);
     }
   }
 }

@@ -22,25 +22,11 @@ const toBuffer = (text) => Buffer.from(text, 'latin1');
 class Table {
   values = new Map();
   timestamp = 0n;
-  #expiries = new Map();
-  #nextExpiry = Infinity;
 
-  apply({ key, value, expiresAt }) {
+  apply({ key, value }) {
     const name = key.toString('latin1');
     if (value) this.values.set(name, value.toString('latin1'));
     else this.values.delete(name);
-    if (value && expiresAt) this.#expiries.set(name, expiresAt);
-    else this.#expiries.delete(name);
-    if (expiresAt && expiresAt < this.#nextExpiry) this.#nextExpiry = expiresAt;
-  }
-
-  expire(timestamp) {
-    if (timestamp < this.#nextExpiry) return;
-    this.#nextExpiry = Infinity;
-    for (const [name, expiresAt] of this.#expiries) {
-      if (expiresAt <= timestamp) this.apply({ key: toBuffer(name) });
-      else if (expiresAt < this.#nextExpiry) this.#nextExpiry = expiresAt;
-    }
   }
 }
 
@@ -161,11 +147,10 @@ class Mirror {
     const request = { keyspace: this.#call.keyspace, ...this.#range, after, cursor: needsLoad ? undefined : this.#cursor, ...WATCH_OPTIONS };
     let table = needsLoad ? undefined : this.#table;
     let advanced = performance.now();
-    for await (const { changes, resolved, expirations } of follow(this.#call, request)) {
+    for await (const { changes, resolved } of follow(this.#call, request)) {
       table ??= await this.#load(resolved);
       changes.filter((change) => change.timestamp > table.timestamp).forEach((change) => table.apply(change));
       if (resolved > table.timestamp) table.timestamp = resolved;
-      if (!expirations) table.expire(resolved);
       if (table.timestamp !== this.#timestamp) {
         [this.#outage, advanced] = [undefined, performance.now()];
       } else if (performance.now() - advanced > this.#call.timeoutMs + RESOLVED_INTERVAL_MS) { // A node without a quorum still sends heartbeats.

@@ -47,7 +47,6 @@ function counterOf(key, amount, options) {
   return { key: toKey(key), amount: toInt64(amount, 'amount'), min, max, ttlMs: endOf(options)?.ttlMs };
 }
 
-// Prefers a merge, which older clusters also accept.
 function add(key, amount, ...rest) {
   const { ttlMs, ...counter } = counterOf(key, amount, optionsOf('add', rest, COUNTER));
   return ttlMs ? { increment: { ...counter, ttlMs } } : { merge: { ...counter, type: 'MERGE_TYPE_COUNTER' } };

@@ -41,7 +41,6 @@ function makeLink(address, files, token, batchMode) {
     watches: new Set(), // While the program does not read one, its data looks like a large response.
     greeting: undefined,
     isGreeted: false,
-    isLegacy: false, // the node runs release 0.3 or earlier
     isMonitored: false,
     abandoned: '', // why its calls were ended
   };
@@ -112,7 +111,7 @@ class Nodes {
   // Moves to a link that is already connected, so that no call waits. After a failover, the current node says nothing about what is near.
   async #spread(link, files) {
     const { cluster } = this;
-    const isReady = link.isGreeted && !link.isLegacy && cluster.addresses.length > 1 && cluster.earlier(link.address).length === 0;
+    const isReady = link.isGreeted && cluster.addresses.length > 1 && cluster.earlier(link.address).length === 0;
     const chosen = isReady ? await spreading.choose(this, link, (address) => makeLink(address, files, this.#credentials?.token, this.#batchMode)) : undefined;
     if (!isReady) {
       this.#callsUntilSpread = SPREAD_CALLS;

@@ -45,15 +45,14 @@ async function settle(call, txnId, key) {
 }
 
 // Settles a commit that is in doubt, within a timeout of its own.
-// Its `request` returns the whole outcome. TxnStatus also works with released nodes, and if the request itself cannot get through.
+// Its `request` returns the whole outcome. TxnStatus also works if the request itself cannot get through.
 async function resolve(call, txnId, key, request) {
   const sequel = Object.assign(call.sequel(), { goesFirst: true, mayBatch: false });
-  const whole = request && !call.isNodeLegacy
-    && await sequel.once('Commit', wire.encode('Commit', sequel.addressed({ ...request, settle: true }))).catch(() => {});
+  const whole = request && await sequel.once('Commit', wire.encode('Commit', sequel.addressed({ ...request, settle: true }))).catch(() => {});
   return whole || settle(sequel, txnId, key).catch((error) => { throw unknown(call, txnId, key, error); });
 }
 
-// Returns the error to tell of a commit that was settled as aborted.
+// Returns the error to report for a commit that was settled as aborted.
 function withoutDoubt(error) {
   if (!(error instanceof UnknownOutcome)) return error;
   const aborted = new DeadlineExceeded(`the commit timed out and was aborted; last error: ${error.message}`);

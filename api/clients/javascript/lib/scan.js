@@ -11,16 +11,10 @@ const SMALL_PAGE_ROWS = 32; // also the ratio between page sizes
 
 // Sets `request.at` to the snapshot's timestamp.
 async function* pages(call, cursor, request) {
-  let sent;
+  const first = Object.assign({ limit: cursor.left === Infinity ? 0 : cursor.left, oneSnapshot: true, endsAtLimit: true }, request, cursor.range);
   let token;
-  let isResumed;
-  // The node's cursor keeps the scan in its keyspace after a rename. Releases up to 0.3 need the remaining range instead.
-  function resume() {
-    isResumed = token?.length > 0;
-    if (isResumed) return { ...sent, cursor: token, pageRows: request.pageRows, partialToken: request.partialToken };
-    sent = Object.assign({ limit: cursor.left === Infinity ? 0 : cursor.left, oneSnapshot: true, endsAtLimit: true }, request, cursor.range);
-    return sent;
-  }
+  // The node's cursor keeps the scan in its keyspace after a rename.
+  const resume = () => Object.assign(first, { cursor: token, pageRows: request.pageRows, partialToken: request.partialToken });
   call.signal?.throwIfAborted();
   call.renew();
   while (!cursor.isDone) {
@@ -34,7 +28,6 @@ async function* pages(call, cursor, request) {
         const page = await stream.receive(call.patience(), call.limit(), deadline);
         call.mayBatch = false; // Later pages need the flow control of a stream of their own.
         token = page.cursor;
-        if (isResumed && token.length === 0) break; // The node has ignored it. Behind a proxy, the greeting cannot tell.
         cursor.advance(page.rows.length, page);
         if (request.at === '0') request.at = page.header.certificate?.timestamp || '0';
         call.nodes.observe(BigInt(request.at));

@@ -637,6 +637,7 @@ message OutboxAmendResponse {
   uint32 locked = 3;
 }
 service Admin {
+  rpc ClusterStatus(ClusterStatusRequest) returns (ClusterStatusResponse);
   rpc KeyspaceCreate(KeyspaceCreateRequest) returns (KeyspaceCreateResponse);
   rpc KeyspaceList(KeyspaceListRequest) returns (KeyspaceListResponse);
   rpc TopicCreate(TopicCreateRequest) returns (TopicCreateResponse);
@@ -644,33 +645,6 @@ service Admin {
   rpc TopicDelete(TopicDeleteRequest) returns (TopicDeleteResponse);
   rpc TopicList(TopicListRequest) returns (TopicListResponse);
   rpc KeyHistory(KeyHistoryRequest) returns (KeyHistoryResponse);
-  rpc MapGet(MapGetRequest) returns (MapGetResponse);
-}
-enum NodeState {
-  NODE_STATE_UNSPECIFIED = 0;
-  NODE_STATE_JOINING = 1;
-  NODE_STATE_LIVE = 2;
-  NODE_STATE_SUSPECT = 3;
-  NODE_STATE_DRAINED = 4;
-  NODE_STATE_DECOMMISSIONED = 5;
-  NODE_STATE_LEAVING = 6;
-  NODE_STATE_DEAD = 7;
-}
-message Node {
-  uint32 id = 1;
-  string peer_address = 2;
-  string rpc_address = 3;
-  string region = 4;
-  string zone = 5;
-  sint32 latitude_microdegrees = 6;
-  sint32 longitude_microdegrees = 7;
-  NodeState state = 8;
-  uint64 version = 9;
-  uint64 silent_ms = 10;
-  string disk_state = 11;
-  uint32 disk_free_percent = 12;
-  string clock_state = 13;
-  string host = 14;
 }
 message Keyspace {
   uint32 id = 1;
@@ -723,33 +697,50 @@ message Policy {
   uint64 max_read_age_ms = 6;
   bool no_max_read_age = 7;
 }
-enum ReplicaRole {
-  REPLICA_ROLE_VOTER = 0;
-  REPLICA_ROLE_LEARNER = 1;
-  REPLICA_ROLE_LEAVING = 2;
+enum HealthScope {
+  HEALTH_SCOPE_UNSPECIFIED = 0;
+  HEALTH_SCOPE_NODE = 1;
+  HEALTH_SCOPE_CLUSTER = 2;
 }
-message ShardReplica {
+message HealthFinding {
+  string check = 1;
+  string severity = 2;
+  string text = 3;
+  string command = 4;
+  uint64 until_s = 5;
+}
+message ClusterStatusRequest {
+  HealthScope health = 1;
+}
+message ClusterStatusResponse {
+  bytes cluster_id = 1;
+  bool initialized = 2;
+  uint64 catalog_version = 3;
+  uint32 catalog_leader = 4;
+  uint32 node_count = 5;
+  uint32 node_live_count = 6;
+  uint32 keyspace_count = 7;
+  uint64 shard_count = 8;
+  uint64 shard_leaderless_count = 9;
+  fixed64 hlc = 10;
+  uint32 served_by = 11;
+  string version = 12;
+  uint32 cluster_version = 13;
+  repeated SpokenVersion spoken_versions = 14;
+  repeated IncompleteReplica incomplete = 20;
+  repeated uint64 leaderless = 21;
+  repeated uint32 away = 22;
+  repeated string remarks = 23;
+  string health = 24;
+  repeated HealthFinding findings = 25;
+}
+message IncompleteReplica {
+  uint64 shard = 1;
+  uint32 node = 2;
+}
+message SpokenVersion {
   uint32 node = 1;
-  ReplicaRole role = 2;
-  uint64 incarnation = 3;
-  bool outgoing = 4;
-}
-message Shard {
-  uint64 id = 1;
-  bytes start = 2;
-  bytes end = 3;
-  uint64 epoch = 4;
-  uint64 config_epoch = 5;
-  uint32 leader = 6;
-  uint64 term = 7;
-  uint64 version = 8;
-  repeated ShardReplica replicas = 9;
-  repeated ShardReplica targets = 10;
-  uint32 size_mib = 11;
-  fixed64 recovered_at = 12;
-  ShardMergeState merge = 13;
-  double commits_per_second = 14;
-  double cross_shard_per_second = 15;
+  uint32 cluster_version = 2;
 }
 message KeyHistoryRequest {
   string keyspace = 1;
@@ -854,21 +845,5 @@ message TopicListRequest {
 }
 message TopicListResponse {
   repeated Topic topics = 1;
-}
-enum ShardMergeState {
-  SHARD_MERGE_STATE_UNSPECIFIED = 0;
-  SHARD_MERGE_STATE_PLANNED = 1;
-  SHARD_MERGE_STATE_CEDED = 2;
-}
-message MapGetRequest {
-  uint64 since_version = 1;
-  bool require_fresh = 2;
-}
-message MapGetResponse {
-  uint64 version = 1;
-  repeated Shard shards = 2;
-  repeated Node nodes = 3;
-  repeated Keyspace keyspaces = 4;
-  bytes cluster_id = 5;
 }
 `;

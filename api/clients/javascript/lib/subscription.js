@@ -175,7 +175,7 @@ class Subscription {
     try {
       this.#stream = stream;
       this.#received = 0;
-      this.#leases.connected(performance.now());
+      this.#leases.connected();
       const answers = this.#leases.drain(ANSWERS_MAX);
       const room = this.#isLeaving ? 1 : this.#room;
       stream.send(call.addressed({ keyspace: call.keyspace, topic: this.topic, room, confirm: true, heartbeatMs: CONSUMER_HEARTBEAT_MS, answers }));

@@ -4,7 +4,7 @@
 const { onAbort } = require('./abort.js');
 const { HEARTBEAT_MS } = require('./call.js');
 const { DISPOSE } = require('./dispose.js');
-const { Cancelled, NotSupported } = require('./errors.js');
+const { Cancelled } = require('./errors.js');
 const { writersOf } = require('./history.js');
 const { othersOf } = require('./homes.js');
 const { serializable } = require('./json.js');
@@ -27,19 +27,16 @@ async function* follow(call, request) {
   call.renew();
   while (!call.nodes.isClosed) {
     let stream;
-    let expirations = false;
     try {
       stream = await call.open('Watch', () => ({ ...request, after: String(resolved), cursors: true }));
       for (const held = []; ;) { // a part of one timestamp or restore; it comes again after a break
         const message = await stream.receive(call.patience() + HEARTBEAT_MS);
         request.oldest = false;
-        // Releases up to 0.3 resume by `after` alone.
-        if (message.cursor.length > 0 || message.resolved > resolved) request.cursor = message.cursor;
+        if (message.cursor.length > 0) request.cursor = message.cursor;
         if (message.resolved > resolved) resolved = message.resolved;
         for (const change of message.changes) held.push(toChange(change));
         const end = held.findIndex((change) => change.timestamp > resolved);
-        expirations ||= message.expirations;
-        yield { changes: held.splice(0, end < 0 ? held.length : end), resolved, expirations };
+        yield { changes: held.splice(0, end < 0 ? held.length : end), resolved };
         call.renew();
       }
     } catch (error) {
@@ -56,17 +53,16 @@ class Watch {
   #signal;
   #closed = new AbortController();
 
-  constructor(call, request, needsExpirations) {
+  constructor(call, request) {
     this.#signal = call.signal;
-    this.#batches = this.#follow(call.sequel({ signal: this.#closed.signal }), request, needsExpirations);
+    this.#batches = this.#follow(call.sequel({ signal: this.#closed.signal }), request);
   }
 
-  async* #follow(call, request, needsExpirations) {
+  async* #follow(call, request) {
     const unsubscribe = onAbort(this.#signal, () => this.#closed.abort());
     try {
-      for await (const { changes, resolved, expirations } of follow(call, request)) {
+      for await (const { changes, resolved } of follow(call, request)) {
         call.signal.throwIfAborted();
-        if (needsExpirations && !expirations) throw new NotSupported('expiry events require cluster version 11; see `lightcone cluster upgrade`');
         yield [changes, resolved];
       }
     } catch (error) {

@@ -11,7 +11,6 @@ const { Cancelled, DeadlineExceeded, InvalidArgument, NotSupported, ResourceExha
 
 const MESSAGE_MAX = 17 << 20; // A node's gRPC refuses more without a detail, which would look like a lost answer.
 const GRACE_MS = 10; // After a blocked event loop, timers fire before the messages that arrived meanwhile are read.
-const OPTIONAL = ['Count', 'Hello', 'Acquire', 'Observe', 'Tally', 'Amend']; // Some releases lack them, and some Admin methods.
 const PROXY_LIMIT = 1 << 20; // nginx's default. Once a response has begun, it resets the stream instead of sending 413.
 const TOO_LARGE = /http.*status\D{0,8}413\b/i;
 const DETAIL = codecOf('ErrorDetail');
@@ -79,9 +78,7 @@ function translate(nodes, link, method, error, signal) {
   if (nodes.isClosed) return new Cancelled('the database is closed');
   if (error.code === grpc.status.CANCELLED && signal?.aborted) return new Cancelled('the call was aborted', { address: link.address });
   if (link.abandoned) return new Unavailable(link.abandoned, { address: link.address });
-  if (error.code === grpc.status.UNIMPLEMENTED && method !== 'MapGet' && (isAdmin(method) || OPTIONAL.includes(method))) {
-    return new NotSupported(`the node does not support ${method}; upgrade the cluster`, { address: link.address });
-  }
+  if (error.code === grpc.status.UNIMPLEMENTED && method === 'Hello') return new NotSupported(error.details, { address: link.address });
   if (TOO_LARGE.test(error.details)) {
     const message = "a proxy rejected the request as too large (HTTP status 413); raise its limit, such as nginx's client_max_body_size";
     return new ResourceExhausted(message, { address: link.address });

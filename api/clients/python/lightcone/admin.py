@@ -5,7 +5,7 @@ from typing import Any
 
 from . import lightcone_pb2 as pb
 from .call import Call
-from .errors import FailedPrecondition, LightconeError, NotFound, NotSupported
+from .errors import FailedPrecondition, LightconeError, NotFound
 
 
 async def _create(call: Call, method: str, request: Any) -> bool:
@@ -24,12 +24,7 @@ async def _find_keyspace(call: Call, name: str) -> pb.Keyspace | None:
 
 
 async def create_keyspace(call: Call, request: pb.KeyspaceCreateRequest, checks_ttl: bool, checks_mode: bool) -> bool:
-    try:
-        is_new = await _create(call, "KeyspaceCreate", request)
-    except FailedPrecondition:  # Below cluster version 12, a node refuses `strict` before it looks for the keyspace.
-        if await _find_keyspace(call, request.name) is None:
-            raise
-        is_new = False
+    is_new = await _create(call, "KeyspaceCreate", request)
     if (request.replicas or checks_ttl or checks_mode) and (keyspace := await _find_keyspace(call, request.name)):
         for name, wanted, actual in (("replicas", request.replicas, keyspace.policy.voters or keyspace.replicas),
                                      ("ttl", checks_ttl and (request.ttl_ms / 1000 or math.inf), keyspace.ttl_ms / 1000 or math.inf)):
@@ -43,9 +38,7 @@ async def create_keyspace(call: Call, request: pb.KeyspaceCreateRequest, checks_
 async def create_topic(call: Call, name: str, settings: dict[str, Any]) -> bool:
     is_new = await _create(call, "TopicCreate", pb.TopicCreateRequest(keyspace=call.keyspace, name=name))
     if settings:
-        response = await call.ask("TopicAlter", pb.TopicAlterRequest(keyspace=call.keyspace, name=name, **settings))
-        if settings.get("deliveries_max") and not response.topic.deliveries_max:
-            raise NotSupported(f'topic "{name}" exists, but has no delivery limit: deliveries_max requires cluster version 11')
+        await call.ask("TopicAlter", pb.TopicAlterRequest(keyspace=call.keyspace, name=name, **settings))
     return is_new
 
 

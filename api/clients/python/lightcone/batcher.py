@@ -36,7 +36,7 @@ class Batcher:
 
     def join(self, nodes: "Nodes", link: "Link", user: object, calls: int, is_unary: bool) -> Batch | None:
         """Returns a stream that the user must leave, or None for a separate call. `calls` are in flight, including this one."""
-        if self.is_off or nodes.batch_mode == "never" or link.is_legacy or not link.is_greeted or sys.is_finalizing():
+        if self.is_off or nodes.batch_mode == "never" or not link.is_greeted or sys.is_finalizing():
             return None
         is_auto = nodes.batch_mode == "auto"
         if is_auto and not self._is_busy():

@@ -8,7 +8,7 @@ from typing import Any
 
 from . import batched, clock, collector, encoding, fork, greeting, homes, wire
 from . import lightcone_pb2 as pb
-from .errors import DeadlineExceeded, InvalidArgument, LightconeError, NotSupported, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome
+from .errors import DeadlineExceeded, InvalidArgument, LightconeError, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome
 from .expiry import Duration, to_seconds
 from .nodes import Link, Nodes
 from .runtime import Metadata
@@ -108,10 +108,6 @@ class Call:
         """Returns how long an attempt may last on a link that makes progress. That leaves time to try another node."""
         return _clamp(self.left() / 2, self.patience(), _PATIENCE_MAX)
 
-    @property
-    def is_node_legacy(self) -> bool:
-        return self._link is not None and self._link.is_legacy
-
     async def _greet(self, link: Link) -> None:
         """Checks the link's cluster before any request, so that a node that was never reached leaves no doubt. A failure gives the link back."""
         try:
@@ -149,7 +145,7 @@ class Call:
         except LightconeError as error:
             if isinstance(error, DeadlineExceeded) and not error.from_node and link.progress_at > began:
                 self._overtaken = error
-            is_unread = batch is None and isinstance(error, (ResourceExhausted, NotSupported))  # A proxy's 413, or an unknown method.
+            is_unread = batch is None and isinstance(error, ResourceExhausted)  # a proxy's 413
             self.is_in_doubt |= method in ("Commit", "Acquire") and leaves_doubt(error) and not is_unread
             raise
         finally:

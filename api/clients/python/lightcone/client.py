@@ -323,7 +323,7 @@ class Client:
               oldest: bool = False, timeout: Duration | None = None, traceparent: str | None = None) -> Feed:
         """Streams changes to the keys that have the prefix and lie in [start, end), later than timestamp `after` (default: when it starts).
 
-        Expiry is delivered as a deletion if the cluster supports that. `expirations=True` requires it, and False turns it off.
+        Expiry is delivered as a deletion, unless `expirations` is False.
         `atomic_restores` buffers an in-place restore in memory, and delivers it in one batch.
         `writers` sets `Change.writers`. `oldest`, or `after=0`, starts at the oldest retained change.
         """
@@ -337,7 +337,7 @@ class Client:
                 raise InvalidArgument("a watch takes after or oldest, not both")
             request.after = 1
         call = self._call(timeout, traceparent, homes.needs_full_name("a watch position (after)") if request.after > 1 else "")
-        return Feed(call, request, needs_expirations=bool(expirations))
+        return Feed(call, request)
 
     def watch_key(self, key: Key, *, after: Instant | None = None, old_values: bool = False, expirations: bool | None = None,
                   atomic_restores: bool = False, writers: bool = False, oldest: bool = False, timeout: Duration | None = None,

@@ -10,6 +10,7 @@ from . import clock
 from .runtime import Headers, Metadata, Runtime
 
 _LOOKUP_INTERVAL = 1.0  # seconds
+_NO_EPOCH = "0" * 16
 
 
 def _is_name(address: str) -> bool:
@@ -32,9 +33,10 @@ def _look_up(name: str) -> list[str]:
 class Cluster:
     def __init__(self, runtime: Runtime, listed: list[str]) -> None:
         self.id = b""  # of the first cluster that was reached; it never changes
-        self._epoch = "0" * 16  # the newest seen; a node refuses it after a reset of all nodes
+        self._epoch = _NO_EPOCH  # the newest seen; a node refuses it after a reset of all nodes
         self._learning = threading.RLock()
         self.foreign: set[str] = set()  # addresses that last led to another cluster
+        self.unsupported: set[str] = set()  # addresses that last led to a node that is too old
         self.preferred = ""  # the address that `spread` has put first
         self._runtime = runtime
         self._resolved = {name: [name] for name in listed}
@@ -45,6 +47,10 @@ class Cluster:
     def metadata(self) -> Metadata:
         epoch = ("lightcone-epoch", self._epoch)
         return (epoch, ("lightcone-cluster", self.id.hex())) if self.id else (epoch,)
+
+    @property
+    def has_epoch(self) -> bool:
+        return self._epoch != _NO_EPOCH
 
     def on_headers(self, headers: Headers) -> None:
         for name, value in headers or ():
@@ -66,7 +72,7 @@ class Cluster:
         return addresses[at:] + addresses[:at]
 
     def alternatives(self, address: str) -> list[str]:
-        return [other for other in self.others(address) if other not in self.foreign]
+        return [other for other in self.others(address) if other not in self.foreign and other not in self.unsupported]
 
     def earlier(self, address: str) -> list[str]:
         """Returns the addresses to return to from this one, the best first."""

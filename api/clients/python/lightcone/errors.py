@@ -7,7 +7,7 @@ class LightconeError(Exception):
     """Base class of all errors. Except for UnknownOutcome, the call wrote nothing. Other calls in a transaction's function may have."""
 
     status = "UNKNOWN"
-    _action: int = pb.ACTION_GIVE_UP  # Releases up to 0.3 send no action, so each class has a default.
+    _action: int = pb.ACTION_GIVE_UP  # for errors that do not come from a node
 
     def __init__(self, message: str, *, address: str = "", key: bytes = b"", txn_id: bytes = b"") -> None:
         super().__init__(message)
@@ -153,8 +153,4 @@ def from_detail(detail: pb.ErrorDetail, address: str) -> LightconeError:
     error.reason, error._retry = detail.reason, detail.retry
     if detail.action and detail.action in pb.Action.values():
         error._action = detail.action
-    elif detail.homes:
-        error._action = pb.ACTION_CHOOSE_HOME
-    elif isinstance(error, Cancelled):
-        error._action = pb.ACTION_NEW_ID if detail.txn_id else pb.ACTION_RESOLVE
     return error

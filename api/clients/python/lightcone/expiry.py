@@ -7,7 +7,6 @@ from .errors import InvalidArgument
 
 Duration = float | datetime.timedelta  # A number is seconds.
 Instant = int | datetime.datetime  # A number is a cluster timestamp.
-End = Instant  # its name in release 0.2
 
 EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
 MICROSECOND = datetime.timedelta(microseconds=1)

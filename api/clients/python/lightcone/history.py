@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from . import lightcone_pb2 as pb
 from .call import Call
-from .errors import NotSupported, SnapshotTooOld
+from .errors import SnapshotTooOld
 
 
 class Writer(NamedTuple):
@@ -35,8 +35,6 @@ class Versions:
             return None
         self._call.renew()
         page: pb.KeyHistoryResponse = await self._call.ask("KeyHistory", self._request)
-        if any(it.timestamp >= self._request.before or len(it.value) < it.size for it in page.versions):  # from a release up to 0.3
-            raise NotSupported("history requires cluster version 12; see `lightcone cluster upgrade`")
         if self._is_continued:
             await self._check_last_version()
         if page.more:

@@ -6,9 +6,8 @@ from typing import NamedTuple
 from . import lightcone_pb2 as pb
 from .call import HEARTBEAT, Call
 from .cursor import Resumable
-from .errors import InvalidArgument, LightconeError, NotSupported, named
+from .errors import InvalidArgument, LightconeError, named
 
-POLL = 0.1  # seconds between reads, with a node that has neither Acquire nor Observe
 _VALUE = re.compile(rb"([0-9a-f]{32})(?: (.*))?", re.DOTALL)
 
 
@@ -40,32 +39,20 @@ class Observer(Resumable):
         super().__init__(call, "Observe", HEARTBEAT)
         self._key = key
         self._owner: str | None = None
-        self._polls = False
 
     def _resume(self) -> pb.ObserveRequest:
         return pb.ObserveRequest(keyspace=self._call.keyspace, key=self._key, hlc=self._call.nodes.newest)
 
-    async def _look(self) -> Leader | None:
-        if self._polls:
-            await self._call.nodes.closed.wait(POLL)
-        else:
-            try:
-                if (response := await self._receive()) is None:
-                    return None
-                self._call.nodes.observe(response.header.certificate.timestamp)
-                return leader_of(response)
-            except NotSupported:
-                self._polls = True
-        return await read(self._call, self._key)
-
     async def next(self) -> list[Leader | None] | None:
         try:
-            leader = await self._look()
+            response = await self._receive()
         except LightconeError:
             if self._call.nodes.closed.is_set():
                 return None
             raise
-        if self._is_closed:
+        if response is None or self._is_closed:
             return None
+        self._call.nodes.observe(response.header.certificate.timestamp)
+        leader = leader_of(response)
         previous, self._owner = self._owner, leader.owner if leader else ""
         return [] if self._owner == previous else [leader]

@@ -10,8 +10,6 @@ from .effects import Effect
 
 _Id = tuple[bytes, str]
 
-_LEGACY_CONFIRM_AFTER = 15.0  # Release 0.2 confirms nothing, but is finished with an answer after 10 s.
-
 
 @dataclasses.dataclass
 class _Lease:
@@ -27,7 +25,6 @@ class _Pending(NamedTuple):
 
 class _Sent(NamedTuple):
     number: int  # within the stream, from 1
-    time: float
     answer: pb.Answer
 
 
@@ -48,7 +45,6 @@ class Leases:
         self._unsent: list[pb.Answer] = []
         self._sent: collections.deque[_Sent] = collections.deque()
         self._sent_count = 0
-        self._node_confirms = False
 
     @property
     def _allowance(self) -> float:
@@ -105,10 +101,7 @@ class Leases:
             self._queue(message, answer, is_explicit=True)
 
     def release_all(self) -> None:
-        """Leaves the started messages unanswered if possible, since a node counts only the first answer to a delivery."""
-        if not self._node_confirms:  # Release 0.2 would redeliver them without backoff.
-            for lease in list(self.started.values()):
-                self._queue(lease.message, pb.Answer(later_ms=0, reason="the consumer closed without acknowledging the message"))
+        """Leaves the started messages unanswered, since a node counts only the first answer to a delivery."""
         self.started.clear()
         for lease in list(self.prefetched.values()):
             self._hand_back(lease.message)
@@ -127,10 +120,10 @@ class Leases:
 
     # --- The stream ---
 
-    def outgoing(self, now: float, limit: int) -> list[pb.Answer]:
+    def outgoing(self, limit: int) -> list[pb.Answer]:
         """Returns the answers to send next."""
         answers, self._unsent = self._unsent[:limit], self._unsent[limit:]
-        self._sent.extend(_Sent(number, now, answer) for number, answer in enumerate(answers, self._sent_count + 1) if not answer.working)
+        self._sent.extend(_Sent(number, answer) for number, answer in enumerate(answers, self._sent_count + 1) if not answer.working)
         self._sent_count += len(answers)
         return answers
 
@@ -138,10 +131,9 @@ class Leases:
         if (pending := self._pending.get(_id(answer.effect))) and pending.answer is answer:
             del self._pending[_id(answer.effect)]
 
-    def on_response(self, response: pb.SubscribeResponse, now: float) -> None:
+    def on_response(self, response: pb.SubscribeResponse) -> None:
         self.visibility = response.visibility_ms / 1000 or self.visibility
-        self._node_confirms = response.confirms
-        while self._sent and (self._sent[0].number <= response.confirmed if response.confirms else self._sent[0].time + _LEGACY_CONFIRM_AFTER < now):
+        while self._sent and self._sent[0].number <= response.confirmed:
             self._forget(self._sent.popleft().answer)
 
     def on_delivery(self, message: Effect, now: float) -> None:
@@ -149,22 +141,19 @@ class Leases:
         pending = self._pending.get(_id(message))
         if lease := self.started.get(_id(message)) or self.prefetched.get(_id(message)):
             lease.message.tries = max(lease.message.tries, message.tries)
-        elif pending and (pending.answer.done or (self._node_confirms and pending.answer.tries >= message.tries)):
+        elif pending and (pending.answer.done or pending.answer.tries >= message.tries):
             self._unsent.append(pending.answer)  # The delivery crossed the answer, and occupies a prefetch slot.
         else:
             self._pending.pop(_id(message), None)
             self.prefetched[_id(message)] = _Lease(message, now + self.visibility)
 
-    def on_end(self, is_clean: bool, has_responded: bool) -> None:
+    def on_end(self, is_clean: bool) -> None:
         """A clean end confirms everything sent. After any other, the prefetched messages may be with another consumer."""
-        is_legacy = has_responded and not self._node_confirms  # Such a node would apply a repeated `later` to a newer delivery.
-        for sent in self._sent:
-            if is_clean or (is_legacy and not sent.answer.done):
+        if is_clean:
+            for sent in self._sent:
                 self._forget(sent.answer)
-        if not is_legacy:
-            for lease in list(self.prefetched.values()):
-                self._hand_back(lease.message)
-        self.prefetched.clear()
+        for lease in list(self.prefetched.values()):
+            self._hand_back(lease.message)
         self._sent.clear()
 
     def on_connect(self, now: float) -> None:

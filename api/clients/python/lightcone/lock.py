@@ -9,12 +9,13 @@ import threading
 import time
 from collections.abc import Callable
 
-from . import clock, fork, holder, mutations, outcome
+from . import clock, fork, mutations, outcome
 from . import lightcone_pb2 as pb
 from .call import Call, may_repeat
-from .errors import ConditionFailed, InvalidArgument, LightconeError, LockBusy, NotFound, NotSupported, named
+from .errors import ConditionFailed, InvalidArgument, LightconeError, LockBusy, NotFound, named
 from .expiry import Duration, to_seconds
 from .facade import blocking
+from .holder import Leader, leader_of
 from .runtime import Flag
 from .values import new_txn_id
 
@@ -23,7 +24,7 @@ _TEXT_MAX = 1024
 _PAUSE = 0.1
 _SERVER_WAIT = 5.0  # seconds per Acquire
 _UNDO_WAIT = 10.0
-_MARK = "10cc10cc10cc"  # tells a restore that the value is a lock
+_MARK = "10cc10cc10cc"  # marks the value as a lock, for restores
 
 
 def _now() -> float:
@@ -59,11 +60,11 @@ class Ownership:
         self.token = 0  # fencing token, greater than any previous owner's
         self.condition = mutations.equals(key, self.value)  # true while this owner holds the lock
         self.lost = call.nodes.runtime.event()
-        self.rival: holder.Leader | None = None  # the holder that kept it from being acquired
+        self.holder: Leader | None = None  # the other owner, if the lock could not be acquired
         self._call, self._ttl, self._text = call, ttl, text or ""
         self._put = mutations.put(key, self.value, ttl=ttl)
         self._sent = -math.inf  # when the last put that committed was first sent
-        self._over = Flag(call.nodes.runtime.monitor())  # lost or given back
+        self._over = Flag(call.nodes.runtime.monitor())  # lost or released
         self._mutex = threading.RLock()
 
     @property
@@ -110,8 +111,8 @@ class Ownership:
                 self.lost.set()
                 self._over.set()
 
-    async def _commit(self, mutation: pb.Mutation, condition: pb.Condition, timeout: float, txn_id: bytes = b"") -> int:
-        request = pb.CommitRequest(keyspace=self._call.keyspace, txn_id=txn_id or new_txn_id(), mutations=[mutation], conditions=[condition],
+    async def _commit(self, mutation: pb.Mutation, condition: pb.Condition, timeout: float) -> int:
+        request = pb.CommitRequest(keyspace=self._call.keyspace, txn_id=new_txn_id(), mutations=[mutation], conditions=[condition],
                                    hlc=self._call.nodes.newest)
         return (await outcome.commit(self._call.sequel(timeout), request, may_settle=False)).timestamp
 
@@ -129,33 +130,18 @@ class Ownership:
                 raise outcome.unknown(call, txn_id, self.key, error) from error
             raise
         call.nodes.observe(response.token)
-        self.rival = holder.leader_of(response)
+        self.holder = leader_of(response)
         return response.token
 
-    async def _put_if_absent(self, wait: float, txn_id: bytes) -> int:
-        """Like `_acquire`, for releases up to 0.3."""
-        try:
-            return await self._commit(self._put, mutations.absent(self.key), self._call.timeout, txn_id)
-        except ConditionFailed:
-            end = _now() + wait
-        except LightconeError as error:
-            if error.txn_id:  # The key may be this owner's.
-                await self.release()
-            raise
-        while (rival := await holder.read(self._call, self.key)) and _now() < end:
-            await self._call.nodes.closed.wait(min(holder.POLL, end - _now()))
-        self.rival = rival
-        return 0
-
-    async def _take(self, wait: float, polls: bool) -> bool:
-        """Tries once. Returns False if the key is another's."""
+    async def _take(self, wait: float) -> bool:
+        """Tries once. Returns False if the lock has another owner."""
         txn_id = new_txn_id()
         try:
             self._sent = _now()
-            self.token = await (self._put_if_absent if polls else self._acquire)(wait, txn_id)
+            self.token = await self._acquire(wait, txn_id)
             if not self.token:
                 return False
-            if _now() > self._sent + self._ttl / 3:  # The answer was slow, so the key may have ended already.
+            if _now() > self._sent + self._ttl / 3:  # The response was slow, so the key may already have expired.
                 self._sent = _now()
                 await self._commit(self._put, self.condition, self._call.timeout)
             return True
@@ -169,7 +155,7 @@ class Ownership:
             self._call.nodes.runtime.clean_up(functools.partial(self._undo, txn_id))
             raise
 
-    async def _keep_once(self) -> None:
+    async def _renew_once(self) -> None:
         sent = _now()
         try:
             await self._commit(self._put, self.condition, max(0.001, self._left()))
@@ -179,17 +165,17 @@ class Ownership:
             await self._over.wait(max(0, min(_PAUSE, self._ttl / 10, self._left())))
         else:
             with self._mutex:
-                if self.held:  # An answer after the deadline revives nothing.
+                if self.held:  # A response after the deadline does not restore the lock.
                     self._sent = sent
 
-    async def _keep(self, on_lost: Callable[[], object] | None) -> None:
+    async def _renew(self, on_lost: Callable[[], object] | None) -> None:
         try:
             with self._call.nodes.at_close(self._lose):
                 while self.held:
                     if (due := self._left() - self._ttl * 2 / 3) > 0:
                         await self._over.wait(due)
                     else:
-                        await self._keep_once()
+                        await self._renew_once()
         finally:
             self._lose()
             if on_lost and self.lost.is_set():
@@ -221,23 +207,20 @@ async def acquire(call: Call, key: bytes, text: str | None, *, ttl: Duration, wa
         raise InvalidArgument(f"the text has {len(text.encode())} bytes; the limit is {_TEXT_MAX}")
     if on_lost is not None:
         call.nodes.runtime.check_callback(on_lost, "on_lost")
-    end, polls = _now() + wait, False
+    end = _now() + wait
     while True:
         lock = Ownership(call, key, ttl, text)
         try:
-            if not await lock._take(min(max(0, end - _now()), _SERVER_WAIT), polls):
-                if lock.rival and _now() >= end:
-                    raise LockBusy(f"{named(key)} is held by {lock.rival.owner} {lock.rival.text}".rstrip(), key=key)
+            if not await lock._take(min(max(0, end - _now()), _SERVER_WAIT)):
+                if lock.holder and _now() >= end:
+                    raise LockBusy(f"{named(key)} is held by {lock.holder.owner} {lock.holder.text}".rstrip(), key=key)
                 if lock.token and _now() >= end:
                     raise LockBusy(f"{named(key)} expired before the node responded: the TTL is too short", key=key)
                 continue
         except LightconeError as error:
-            if isinstance(error, NotSupported) and not polls:
-                polls = True
-                continue
             if not may_repeat(error) or _now() >= end:
                 raise
             await call.nodes.closed.wait(_PAUSE)
             continue
-        call.nodes.runtime.spawn(functools.partial(lock._keep, on_lost), "lock")
+        call.nodes.runtime.spawn(functools.partial(lock._renew, on_lost), "lock")
         return lock

@@ -2,7 +2,6 @@
 """An in-memory copy of a key range: a scan, followed by a watch."""
 import contextlib
 import copy
-import heapq
 import sys
 from collections.abc import ItemsView, Iterator, Mapping, ValuesView
 from typing import Any
@@ -22,31 +21,19 @@ _RETRY_PAUSE = 0.5
 
 
 class _Table:
-    """The rows at one timestamp. It expires keys itself, because older clusters send no expiry events."""
+    """The rows at one timestamp."""
 
     def __init__(self) -> None:
         self.values: dict[bytes, bytes] = {}
         self.timestamp = 0
-        self._expiries: dict[bytes, int] = {}
-        self._heap: list[tuple[int, bytes]] = []  # includes outdated entries
 
     def apply(self, rows: list[Row] | list[Change], timestamp: int) -> None:
         for row in rows:
-            self._expiries.pop(row.key, None)
             if row.value is None:
                 self.values.pop(row.key, None)
-                continue
-            self.values[row.key] = row.value
-            if row.expires_at:
-                self._expiries[row.key] = row.expires_at
-                heapq.heappush(self._heap, (row.expires_at, row.key))
+            else:
+                self.values[row.key] = row.value
         self.timestamp = timestamp
-        while self._heap and self._heap[0][0] <= timestamp:
-            expiry, key = heapq.heappop(self._heap)
-            if self._expiries.get(key) == expiry:
-                del self._expiries[key], self.values[key]
-        if len(self._heap) > 2 * len(self._expiries):
-            self._heap = sorted((expiry, key) for key, expiry in self._expiries.items())
 
 
 class Replica:

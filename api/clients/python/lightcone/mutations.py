@@ -91,7 +91,7 @@ def add(key: Key, amount: int, *, ttl: Duration | None = None, min: int | None =
     """
     if to_optional_ttl_ms(ttl):
         return increment(key, amount, ttl, min, max)
-    low, high = _bounds(min, max)  # Older clusters support only Merge.
+    low, high = _bounds(min, max)
     return pb.Mutation(merge=pb.Merge(key=to_key(key), type=pb.MERGE_TYPE_COUNTER, amount=_int64(amount, "amount"), min=low, max=high))
 
 

@@ -55,7 +55,6 @@ class Link:
         self.is_greeting = False
         self.is_greeted = False
         self.greeting_error: LightconeError | None = None
-        self.is_legacy = False  # the node runs release 0.3 or earlier
         self.is_monitored = False
         self.abandoned = ""  # why its calls were ended
         self.is_closed = False
@@ -146,7 +145,7 @@ class Nodes:
     def _starts_spreading(self, link: Link) -> bool:
         """After a failover, the node may be in the wrong region. After a fallback to plaintext, other nodes may have TLS."""
         is_fallback = self.cluster.earlier(link.address) or (self._credentials and link.files is None)
-        if self._has_spread or is_fallback or link.is_legacy or not link.is_greeted:
+        if self._has_spread or is_fallback or not link.is_greeted:
             return False
         self._has_spread = len(self.cluster.addresses) > 1
         return self._has_spread

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Commits, and what became of one whose answer was lost."""
+"""Commits, and resolving the outcome of one whose response was lost."""
 import contextlib
 from collections.abc import Sequence
 
@@ -51,11 +51,11 @@ async def settle(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
 async def resolve(call: Call, txn_id: bytes, key: bytes, request: pb.CommitRequest | None = None) -> Outcome:
     """Settles a commit that is in doubt, within a timeout of its own.
 
-    Its `request` returns the whole outcome. TxnStatus also works with released nodes, and if the request itself cannot get through.
+    Its `request` returns the whole outcome. TxnStatus also works if the request itself cannot get through.
     """
     sequel = call.sequel()
     sequel.goes_first, sequel.may_batch = True, False
-    if request is not None and not call.is_node_legacy:
+    if request is not None:
         request.settle = True
         with contextlib.suppress(LightconeError):
             response: pb.CommitResponse = await sequel.once("Commit", wire.encode(sequel.addressed(request)))
@@ -67,7 +67,7 @@ async def resolve(call: Call, txn_id: bytes, key: bytes, request: pb.CommitReque
 
 
 def without_doubt(error: LightconeError) -> LightconeError:
-    """Returns the error to tell of a commit that was settled as aborted."""
+    """Returns the error to report for a commit that was settled as aborted."""
     if isinstance(error, UnknownOutcome):
         return DeadlineExceeded(f"the commit timed out and was aborted; last error: {error.message}", address=error.address)
     return error
@@ -106,7 +106,7 @@ def _decoded(call: Call, request: pb.CommitRequest | bytes) -> pb.CommitRequest:
 
 
 async def commit(call: Call, request: pb.CommitRequest | bytes, may_settle: bool) -> Outcome:
-    """Repeats a commit under its id until a node tells the outcome. Settling spends the id, so it comes last."""
+    """Repeats a commit under its id until a node reports the outcome. Settling uses up the id, so it comes last."""
     outcome: Outcome
     try:
         outcome = await call.ask("Commit", request)

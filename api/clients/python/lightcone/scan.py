@@ -38,19 +38,13 @@ class Pages(Resumable):
     def __init__(self, call: Call, remainder: Remainder, snapshot: dict[str, Any]) -> None:
         super().__init__(call, "Scan")
         self.timestamp: int = snapshot.get("at", 0)  # of the snapshot, once it is known
-        self._remainder, self._snapshot = remainder, snapshot
-        self._request = pb.ScanRequest()
-        self._cursor = b""
+        self._remainder = rest = remainder
+        self._request = pb.ScanRequest(keyspace=call.keyspace, start=rest.start, end=rest.end, limit=rest.limit, reverse=rest.reverse,
+                                       one_snapshot=True, ends_at_limit=True, **snapshot)
         self._small_pages, self._counted_since = 0, 0.0
 
     def _resume(self) -> pb.ScanRequest:
-        """The node's cursor keeps the scan in its keyspace after a rename. Releases up to 0.3 need the remaining range instead."""
-        if self._cursor:
-            self._request.cursor = self._cursor
-        else:
-            rest = self._remainder
-            self._request = pb.ScanRequest(keyspace=self._call.keyspace, start=rest.start, end=rest.end, limit=rest.limit, reverse=rest.reverse,
-                                           page_rows=self._request.page_rows, one_snapshot=True, ends_at_limit=True, **self._snapshot)
+        """The node's cursor keeps the scan in its keyspace after a rename."""
         return self._request
 
     def _shrink(self) -> bool:
@@ -74,15 +68,10 @@ class Pages(Resumable):
         response, self._call.may_batch = page.response, False
         if (stream := self._stream) is not None and stream.is_batched:
             self._disconnect()
-        if self._request.cursor and not response.cursor:  # The node has ignored it. Behind a proxy, the greeting cannot tell.
-            self._cursor = b""
-            self._disconnect()
-            return await self._next_page()
         self.timestamp = self.timestamp or response.header.certificate.timestamp
-        self._snapshot = {"at": self.timestamp, "hlc": self._snapshot["hlc"]}
         self._call.nodes.observe(self.timestamp)
         self._remainder.advance(page.count, response)
-        self._cursor = response.cursor
+        self._request.cursor = response.cursor
         if self._request.page_rows:
             self._grow_if_fast()
         return page

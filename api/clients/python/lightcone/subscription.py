@@ -140,7 +140,7 @@ class Subscription:
             self._leases.release_all()
         if (stream := self._stream) is None:
             return
-        while answers := self._leases.outgoing(clock.now(), _ANSWERS_MAX):
+        while answers := self._leases.outgoing(_ANSWERS_MAX):
             stream.send(pb.SubscribeRequest(answers=answers))
         if self._is_leaving:
             stream.send(pb.SubscribeRequest(received=self._leases.received))
@@ -231,29 +231,27 @@ class Subscription:
             call.renew()
 
     async def _subscribe(self, call: Call) -> None:
-        has_responded = False
         with contextlib.closing(await call.open("Subscribe")) as stream:
             try:
                 with self._monitor:
                     self._leases.on_connect(clock.now())
-                    answers = self._leases.outgoing(clock.now(), _ANSWERS_MAX)
+                    answers = self._leases.outgoing(_ANSWERS_MAX)
                     stream.send(call.addressed(pb.SubscribeRequest(keyspace=call.keyspace, topic=self._topic, confirm=True, answers=answers,
                                                                    room=1 if self._is_leaving else self._room, heartbeat_ms=_HEARTBEAT_MS)))
                     self._stream = stream
                     self._flush()
                 while (response := await stream.receive(call.patience() + HEARTBEAT)) is not None:
-                    has_responded = True
                     self._on_response(response)
                     call.renew()
             finally:
                 with self._monitor:
                     self._stream = None
-                    self._leases.on_end(stream.has_finished, has_responded)
+                    self._leases.on_end(stream.has_finished)
 
     def _on_response(self, response: pb.SubscribeResponse) -> None:
         with self._monitor:
             self._has_connected, self._error = True, None
-            self._leases.on_response(response, clock.now())
+            self._leases.on_response(response)
             if not self._is_leaving:  # Otherwise the node takes them back.
                 for delivery in response.effects:
                     self._leases.on_delivery(Effect(self._topic, delivery, self._answer), clock.now())

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from . import lightcone_pb2 as pb
 from .call import HEARTBEAT, Call
 from .cursor import Resumable
-from .errors import Cancelled, LightconeError, NotSupported
+from .errors import Cancelled, LightconeError
 from .facade import blocking
 from .history import Writer, writers_of
 from .homes import Other, others_of
@@ -48,9 +48,9 @@ def _change_of(event: pb.Change) -> Change:
 
 
 class Feed(Resumable):
-    def __init__(self, call: Call, request: pb.WatchRequest, needs_expirations: bool = False) -> None:
+    def __init__(self, call: Call, request: pb.WatchRequest) -> None:
         super().__init__(call, "Watch", HEARTBEAT)
-        self._request, self._needs_expirations = request, needs_expirations
+        self._request = request
         request.cursors = True
         self._unresolved: list[Change] = []
         self._start: int | None = None
@@ -75,11 +75,8 @@ class Feed(Resumable):
             if self._call.nodes.closed.is_set():
                 return None
             raise
-        if self._needs_expirations and not response.expirations:
-            self._disconnect()
-            raise NotSupported("expiry events require cluster version 11; see `lightcone cluster upgrade`")
         self._unresolved.extend(map(_change_of, response.changes))
-        if response.cursor or response.resolved > self._request.after:  # Releases up to 0.3 resume by `after` alone.
+        if response.cursor:
             self._request.cursor = response.cursor
         self._request.after = resolved = max(self._request.after, response.resolved)
         changes = list(itertools.takewhile(lambda change: change.timestamp <= resolved, self._unresolved))

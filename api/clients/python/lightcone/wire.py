@@ -22,13 +22,12 @@ _MESSAGE_MAX = 17 << 20  # A node's gRPC refuses more without a detail, which wo
 _SERVICES = {
     "Data": ["Read", "Scan", "Count", "Commit", "TxnStatus", "Transact", "Watch", "Hello", "Acquire", "Observe"],
     "Outbox": ["Subscribe", "Show", "Tally", "Amend"],
-    "Admin": ["KeyspaceCreate", "KeyspaceList", "TopicCreate", "TopicAlter", "TopicDelete", "TopicList", "MapGet", "KeyHistory"],
+    "Admin": ["KeyspaceCreate", "KeyspaceList", "TopicCreate", "TopicAlter", "TopicDelete", "TopicList", "ClusterStatus", "KeyHistory"],
 }
 _METHODS = {method: (f"/lightcone.v1.{service}/{method}",
                      getattr(pb, pb.DESCRIPTOR.services_by_name[service].methods_by_name[method].output_type.name).FromString)
             for service, methods in _SERVICES.items() for method in methods} | {"Check": (HEALTH_CHECK, bytes)}
 _METHODS["Scan"] = (_METHODS["Scan"][0], Page)
-_OPTIONAL = {"Count", "Hello", "Acquire", "Observe", "Tally", "Amend", *_SERVICES["Admin"]} - {"MapGet"}  # Some releases lack them.
 _PROXY_LIMIT = 1 << 20  # nginx's default. Once a response has begun, it resets the stream instead of sending 413.
 _FAILURES = (grpc.RpcError, ReadTimeout, ConnectionAbortedError, ValueError)  # Blocking gRPC raises ValueError on a closed channel.
 
@@ -65,8 +64,8 @@ def _translate(nodes: Nodes, link: Link, method: str, error: Exception) -> Excep
         return Cancelled("the database is closed")
     if link.abandoned:
         return Unavailable(link.abandoned, address=link.address)
-    if code == grpc.StatusCode.UNIMPLEMENTED and method in _OPTIONAL:
-        return NotSupported(f"the node does not support {method}; upgrade the cluster", address=link.address)
+    if code == grpc.StatusCode.UNIMPLEMENTED and method == "Hello":
+        return NotSupported(details, address=link.address)
     if batched.TOO_LARGE.search(details or ""):
         return ResourceExhausted("a proxy rejected the request as too large (HTTP status 413); raise its limit, such as nginx's client_max_body_size",
                                  address=link.address)

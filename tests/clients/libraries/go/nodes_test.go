@@ -71,7 +71,7 @@ func TestAProxysSizeLimitIsReportedAtOnce(t *testing.T) {
 	equal(t, commits.Load(), int32(1))
 }
 
-func TestAReleasedNodeIsSkipped(t *testing.T) {
+func TestANodeWithoutHelloIsSkipped(t *testing.T) {
 	fresh(t)
 	old := proxy(t, func(w http.ResponseWriter, r *http.Request) bool {
 		if !strings.HasSuffix(r.URL.Path, "/Hello") {

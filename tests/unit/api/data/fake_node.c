@@ -636,6 +636,13 @@ static void fake_map_get(void *ctx, struct rpc_call *call, struct slice request)
     rpc_reply(call, slice_make(packed, size));
 }
 
+static void fake_hello(void *ctx, struct rpc_call *call, struct slice request) {
+    const struct fake_node *self = ctx;
+    (void)request;
+    const bool is_serving = rpc_health_is_serving(self->server, RPC_DATA_SERVICE);
+    rpc_reply(call, is_serving ? SLICE_LITERAL("\x18\x01") : SLICE_EMPTY);
+}
+
 static void fake_on_turn(void *ctx) {
     struct fake_node *self = ctx;
     data_turn(self->data);
@@ -677,7 +684,13 @@ static struct fake_node *fake_create(uint32_t items_max, struct rpc_config confi
     struct loop_config loop = {.name = "fake", .hooks = {.ctx = self, .on_turn = fake_on_turn}};
     if (loop_create(&loop, &self->loop, &err) != STATUS_OK) { FATAL("%s", err.message); }
     fake_serve(self, items_max, config);
-    if (greets) { rpc_hello_register(self->server, "east"); }
+    static const struct rpc_handler hello = {.start = fake_hello};
+    if (greets) {
+        rpc_hello_register(self->server, "east");
+    } else {
+        rpc_register(self->server, &(struct rpc_method){"/lightcone.v1.Data/Hello", RPC_UNARY,
+                                                        .handler = &hello, .ctx = self});
+    }
     if (loop_start(self->loop, &err) != STATUS_OK) { FATAL("%s", err.message); }
     rpc_start(self->server);
     (void)snprintf(self->address, sizeof(self->address), "127.0.0.1:%u", rpc_port(self->server));

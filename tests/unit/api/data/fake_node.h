@@ -26,7 +26,7 @@ struct fake_node;
 
 // items_max of data, stream_bytes_max of rpc; 0 = their defaults.
 struct fake_node *fake_node_create(uint32_t items_max, size_t stream_bytes_max);
-// It answers Hello, unlike the others.
+// Its Hello names the node and its cluster. That of the others reports only their health.
 struct fake_node *fake_node_create_greeting(void);
 // Its streams are recalled at this age.
 struct fake_node *fake_node_create_aging(uint32_t stream_age_ms);
