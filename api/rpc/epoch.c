@@ -10,6 +10,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#define OLD_CLIENT_MESSAGE                                                                       \
+    "this node does not serve the CLI or liblightcone of release 0.4 or earlier; upgrade it to " \
+    "0.5 or later (another program on gRPC's C core must set grpc.primary_user_agent)"
+
 enum { DIGITS = 16, CLOCK_OFFSET_MS_MAX = 1000 };
 
 void rpc_epochs_set(struct rpc_server *server, const struct catalog_epoch_list *list) {
@@ -39,7 +43,7 @@ static bool began_in_this_run(const struct rpc_epochs *self, uint64_t epoch) {
     return age_ms > -CLOCK_OFFSET_MS_MAX && age_ms + CLOCK_OFFSET_MS_MAX < uptime_ms;
 }
 
-static enum catalog_epoch_verdict judge(struct rpc_epochs *self, uint64_t epoch) {
+static enum catalog_epoch_verdict check(struct rpc_epochs *self, uint64_t epoch) {
     if (epoch == 0 || epoch == self->newest) { return CATALOG_EPOCH_KNOWN; }
     (void)pthread_mutex_lock(&self->mu);
     enum catalog_epoch_verdict verdict = catalog_epoch_judge(&self->list, epoch);
@@ -61,16 +65,30 @@ static bool is_about_nodes(const char *path) {
     return false;
 }
 
+// From release 0.5 on, liblightcone and the CLI send an epoch with every call. Before, they are
+// known only by using gRPC's C core directly: the library of every language adds its own name.
+static bool is_from_old_liblightcone(const struct rpc_call *call) {
+    const char *path = call->slot->method.path;
+    return path != NULL &&
+           slice_has_prefix(slice_from_string(path), SLICE_LITERAL("/lightcone.v1.")) &&
+           slice_has_prefix(rpc_call_metadata(call, SLICE_LITERAL("user-agent")),
+                            SLICE_LITERAL("grpc-c/"));
+}
+
 bool rpc__epoch_refuses(struct rpc_call *call, struct rpc_error *out) {
     const struct slice hex = rpc_call_metadata(call, SLICE_LITERAL(PROTO_EPOCH_KEY));
-    if (hex.size == 0) { return false; }
+    if (hex.size == 0) {
+        *out = (struct rpc_error){STATUS_FAILED_PRECONDITION,
+                                  .message = SLICE_LITERAL(OLD_CLIENT_MESSAGE)};
+        return is_from_old_liblightcone(call);
+    }
     *out = (struct rpc_error){STATUS_UNAVAILABLE, .field = PROTO_EPOCH_KEY};
     if (!parse(hex, &call->epoch)) {
         out->status = STATUS_INVALID_ARGUMENT;
         out->message = SLICE_LITERAL("an epoch has 16 lowercase hex digits");
         return true;
     }
-    const enum catalog_epoch_verdict verdict = judge(&call->server->epochs, call->epoch);
+    const enum catalog_epoch_verdict verdict = check(&call->server->epochs, call->epoch);
     call->learns_epoch = verdict == CATALOG_EPOCH_KNOWN;
     if (verdict == CATALOG_EPOCH_UNDONE) {
         rpc__count_wrong_cluster();

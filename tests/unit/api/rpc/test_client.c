@@ -43,6 +43,9 @@ struct test_client *test_client_create(const char *address) {
     rpc_core_init();
     grpc_init();
     grpc_arg args[] = {
+        {.type = GRPC_ARG_STRING,
+         .key = (char *)(uintptr_t)GRPC_ARG_PRIMARY_USER_AGENT_STRING,
+         .value.string = (char *)(uintptr_t) "test"},
         {.type = GRPC_ARG_INTEGER,
          .key = (char *)(uintptr_t)GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
          .value.integer = TEST_MESSAGE_MAX},
