@@ -53,22 +53,22 @@ class CompareTest(unittest.TestCase):
 
     def test_an_unoptimized_baseline_is_refused(self):
         """Regression: the manual compared with the -O0 build of the upgrade tests."""
-        cached = self.directory / "lightcone/1cc20c6"
+        cached = self.directory / "lightcone/ae4b5e5"
         cached.mkdir(parents=True)
         (cached / "lightconed").symlink_to(LIGHTCONED)
         done = subprocess.run([HERE / "compare", "--no-build", "--baseline", cached, "--loads=none"], capture_output=True, text=True)
         self.assertEqual(done.returncode, 2)
-        self.assertIn("without optimization; use --baseline 1cc20c6", done.stderr)
+        self.assertIn("without optimization; use --baseline ae4b5e5", done.stderr)
 
     def test_goals_are_checked_against_a_baseline(self):
         self.assertIn("throughput to baseline", self.compare("--loads=scan", "--baseline", LIGHTCONED, "--json", self.json))
         ours, baseline = rows = json.loads(self.json.read_text())
-        for row, rate, p99, peak in ((ours, 200, 50, 133), (baseline, 100, 100, 100)):
+        for row, rate, p99, peak in ((ours, 200, 150, 133), (baseline, 100, 100, 100)):
             row.update(load="zipf", outstanding=64)
             row["rounds"][0].update(ops_s=rate, p99_us=p99, peak_mib=peak)
         self.json.write_text(json.dumps(rows))
         text = self.compare("--from-json", self.json)
-        self.assertRegex(text, r"throughput to baseline +2.00 .* met\n.*p99 to baseline +0.50 .* MISSED\n")
+        self.assertRegex(text, r"throughput to baseline +2.00 .* met\n.*p99 to baseline +1.50 .* MISSED\n")
         self.assertIn("goals missed: 2", text)
 
 

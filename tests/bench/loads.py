@@ -88,13 +88,10 @@ GOALS = [
     Goal("put-unary", 256, "throughput", "etcd", 1.7),
     Goal("get-unary", 256, "throughput", "etcd", 1.3),
     Goal("get-unary", 256, "throughput", "echo", 0.55),
-    # These assume release 1cc20c6 as the baseline.
-    *(Goal(name, WORKLOADS[name].outstanding, "throughput", "baseline", 1) for name in GROUPS["reads"]),
-    Goal("zipf", 64, "throughput", "baseline", 1.7),
-    Goal("zipf", 64, "p99", "baseline", 0.4),
-    Goal("get-offload", 256, "shard loop CPU", "baseline", 0.5),
-    Goal("put", 256, "shard loop CPU", "baseline", 0.4),
-    Goal("put2", 256, "shard loop CPU", "baseline", 0.4),
+    # No regression from the previous release.
+    *(Goal(name, WORKLOADS[name].outstanding, "throughput", "baseline", 1) for name in [*GROUPS["reads"], "zipf"]),
+    Goal("zipf", 64, "p99", "baseline", 1),
+    *(Goal(name, 256, "shard loop CPU", "baseline", 1) for name in GROUPS["loop"]),
 ]
 BUSY_GOALS = [Goal("put-unary", 1, "throughput", "etcd", 1), Goal("get-unary", 1, "throughput", "etcd", 1)]
 EXTRA_MIB_MAX = 32  # per node, above the baseline

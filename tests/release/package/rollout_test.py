@@ -8,8 +8,7 @@ from control_plane import ControlPlane, is_terminating
 from programs import CHECKOUT, documented, run
 
 FILES = {file.stem: file.read_text() for file in (CHECKOUT / "deploy/kubernetes").glob("*.yaml")}
-RELEASES = {"1cc20c6": ("cluster", "admin"), "db2454d": ("cluster", "admin", "backup"), "74287c2": ("cluster", "admin", "backup"),
-            "ae4b5e5": ("cluster", "admin", "jobs")}
+RELEASE = "ae4b5e5"
 plane = None
 
 
@@ -19,8 +18,8 @@ def setUpModule():
     unittest.addModuleCleanup(plane.close)
 
 
-def released(commit, name):
-    return run("git", "-C", os.environ["LIGHTCONE_CHECKOUT"], "show", f"{commit}:deploy/kubernetes/{name}.yaml")
+def released(name):
+    return run("git", "-C", os.environ["LIGHTCONE_CHECKOUT"], "show", f"{RELEASE}:deploy/kubernetes/{name}.yaml")
 
 
 def replacing(*ordinals):
@@ -97,7 +96,7 @@ class Manifests(Case):
 class Upgrades(Case):
     # Regression: the budget refused to evict either of two crashing pods, so no fix could reach them.
     def test_a_fix_reaches_two_crashing_pods_only_with_the_new_budget(self):
-        self.start(released("db2454d", "cluster"))
+        self.start(released("cluster").replace("  unhealthyPodEvictionPolicy: AlwaysAllow\n", ""))
         plane.shell("kubectl set image statefulset/lightcone node=lightcone:fixed")
         self.crash("lightcone-0", "lightcone-1")
         self.expect("wait wait wait wait", "disruption budget", code=1)
@@ -105,18 +104,16 @@ class Upgrades(Case):
         plane.settle()
         self.expect("1 0 wait wait " + replacing(2), "all 3 pods are up to date")
 
-    def test_the_manifests_apply_over_those_of_each_release_and_restart_no_node(self):
-        for commit, names in RELEASES.items():
-            with self.subTest(commit):
-                self.start(released(commit, "cluster"))
-                plane.apply("---\n".join(released(commit, name) for name in names))
-                self.assertIn("pod updates may not change", plane.apply(FILES["admin"], code=1))
-                plane.shell(documented("upgrade the manifests", "kubernetes").split("kubectl wait")[0])
-                plane.apply(FILES["jobs"])
-                plane.settle()
-                self.expect(replacing(2, 1, 0), "all 3 pods are up to date")
-                (image,) = {pod["spec"]["containers"][0]["image"] for pod in plane.objects("pods").values()}
-                self.assertIn(f"image: {image}\n", FILES["cluster"])
+    def test_the_manifests_apply_over_those_of_the_previous_release_and_restart_no_node(self):
+        self.start(released("cluster"))
+        plane.apply("---\n".join(released(name) for name in ("cluster", "admin", "jobs")))
+        self.assertIn("pod updates may not change", plane.apply(FILES["admin"], code=1))
+        plane.shell(documented("upgrade the manifests", "kubernetes").split("kubectl wait")[0])
+        plane.apply(FILES["jobs"])
+        plane.settle()
+        self.expect(replacing(2, 1, 0), "all 3 pods are up to date")
+        (image,) = {pod["spec"]["containers"][0]["image"] for pod in plane.objects("pods").values()}
+        self.assertIn(f"image: {image}\n", FILES["cluster"])
 
 
 class Rollout(Case):
