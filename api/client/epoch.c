@@ -28,9 +28,9 @@ void lc__epoch_learn(const struct lc_ending *ending) {
         }
         char digits[DIGITS + 1] = "";
         memcpy(digits, value.data, DIGITS);
-        const uint64_t told = strtoull(digits, NULL, 16);
+        const uint64_t epoch = strtoull(digits, NULL, 16);
         uint64_t known = *ending->epoch;
-        while (known < told && !atomic_compare_exchange_weak(ending->epoch, &known, told)) {}
+        while (known < epoch && !atomic_compare_exchange_weak(ending->epoch, &known, epoch)) {}
     }
 }
 

@@ -14,6 +14,6 @@
 uint64_t lc_client_epoch(struct lc_client *self);
 
 // Asks a node, unless the epoch is 0. Returns OK if the cluster's history contains the epoch,
-// WRONG_CLUSTER if all nodes were reset since, and a transient error if that cannot be told now.
+// WRONG_CLUSTER if all nodes were reset since, and a transient error if that cannot be decided now.
 NODISCARD enum status lc_client_check_epoch(struct lc_client *self, uint64_t epoch,
                                             struct err *err);

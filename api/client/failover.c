@@ -136,8 +136,8 @@ void lc__failover_tick(struct lc_client *self, uint64_t now_ns) {
 
 // --- Calls on a caller's thread ---
 
-uint64_t lc__failover_extend(const struct lc_node *node, uint64_t until_ns, uint64_t patience_ns) {
-    return max_u64(until_ns, node->receiving_ns + patience_ns);
+uint64_t lc__failover_extend(const struct lc_node *node, uint64_t until_ns, uint64_t silence_ns) {
+    return max_u64(until_ns, node->receiving_ns + silence_ns);
 }
 
 uint64_t lc__failover_slice_end_ns(uint64_t until_ns) {

@@ -23,9 +23,9 @@ void lc__failover_answered(struct lc_node *node);
 
 // Reports that a call still waits for the node. Returns why it should leave, or NULL.
 const char *lc__failover_check_in(struct lc_node *node, uint64_t since_ns);
-// Postpones a deadline to `patience_ns` after a large response was last seen arriving. The caller
+// Postpones a deadline to `silence_ns` after a large response was last seen arriving. The caller
 // may hold the mutex.
-uint64_t lc__failover_extend(const struct lc_node *node, uint64_t until_ns, uint64_t patience_ns);
+uint64_t lc__failover_extend(const struct lc_node *node, uint64_t until_ns, uint64_t silence_ns);
 // Returns when a call that waits until `until_ns` should check in next.
 uint64_t lc__failover_slice_end_ns(uint64_t until_ns);
 

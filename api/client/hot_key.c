@@ -5,14 +5,14 @@
 
 #include <string.h>
 
-enum { LC_SCORE_CONFLICT = 16, LC_SCORE_RIVAL = 2, LC_SCORE_HOT = 64, LC_SCORE_MAX = 512 };
+enum { LC_SCORE_CONFLICT = 16, LC_SCORE_OTHER_KEY = 2, LC_SCORE_HOT = 64, LC_SCORE_MAX = 512 };
 
 void lc__hot_key_conflict(struct lc_hot_key *self, uint32_t keyspace, struct slice key) {
     if (key.size == 0 || key.size > sizeof(self->key)) { return; }
     if (keyspace == self->keyspace && slice_equal(key, slice_make(self->key, self->size))) {
         if (self->score < LC_SCORE_MAX) { self->score += LC_SCORE_CONFLICT; }
-    } else if (self->score > LC_SCORE_RIVAL) {
-        self->score -= LC_SCORE_RIVAL;
+    } else if (self->score > LC_SCORE_OTHER_KEY) {
+        self->score -= LC_SCORE_OTHER_KEY;
     } else {
         self->score = LC_SCORE_CONFLICT;
         self->keyspace = keyspace;

@@ -211,8 +211,8 @@ static void lc_renew(struct lc_link *self) {
 
 static void lc_take_finding(struct lc_link *self, enum lc_finding finding, const struct err *why) {
     const bool prefer = self->credentials->prefer;
-    const bool speaks_tls = finding >= LC_FOUND_TLS;
-    const bool differs = self->plain ? speaks_tls : finding == LC_FOUND_PLAIN;
+    const bool uses_tls = finding >= LC_FOUND_TLS;
+    const bool differs = self->plain ? uses_tls : finding == LC_FOUND_PLAIN;
     if (differs && prefer) {
         self->plain = !self->plain;
         lc_renew(self);
@@ -222,10 +222,10 @@ static void lc_take_finding(struct lc_link *self, enum lc_finding finding, const
     self->refusal = *why;
     if (differs && !prefer) {
         (void)err_set(&self->refusal, STATUS_UNAUTHENTICATED, "%s",
-                      speaks_tls ? "the node requires TLS: specify a certificate directory with "
-                                   "--certs or LIGHTCONE_CERTS"
-                                 : "the node does not use TLS: omit --certs and LIGHTCONE_CERTS, "
-                                   "or use prefer:DIR while migrating to TLS");
+                      uses_tls ? "the node requires TLS: specify a certificate directory with "
+                                 "--certs or LIGHTCONE_CERTS"
+                               : "the node does not use TLS: omit --certs and LIGHTCONE_CERTS, "
+                                 "or use prefer:DIR while migrating to TLS");
     }
 }
 

@@ -100,17 +100,17 @@ void lc__lookup_release(struct lc_lookup *self);
 // Thread:     any that blocks SIGPIPE; waits for up to three seconds, and for the name's lookup.
 
 enum lc_finding {
-    LC_FOUND_ABSENT,     // nothing listens, or nothing that speaks gRPC
+    LC_FOUND_ABSENT,     // nothing listens, or no gRPC server
     LC_FOUND_SILENT,     // the time ran out
-    LC_FOUND_PLAIN,      // the node speaks plain text
-    LC_FOUND_TLS,        // it speaks TLS, and with a set: both ends accept each other
+    LC_FOUND_PLAIN,      // the node uses plaintext
+    LC_FOUND_TLS,        // it uses TLS, and with a set: both ends accept each other
     LC_FOUND_UNTRUSTED,  // the set does not accept its certificate
     LC_FOUND_REFUSED,    // it does not accept the set's certificate
 };
 
 struct lc_probe {
     const char *address;
-    const struct tls_set *set;  // NULL = find out only whether the node speaks TLS
+    const struct tls_set *set;  // NULL = find out only whether the node uses TLS
     int stop_fd;                // ends the probe when it is readable
 };
 

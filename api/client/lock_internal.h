@@ -33,7 +33,7 @@ struct lc_observer {
     uint32_t keyspace;
     struct slice key;
     struct lc_holder holder;
-    bool told;                 // the caller has had a holder
+    bool has_reported;         // lc_observer_next has returned a holder
     uint64_t due_ns;           // of the next read
     struct lc_follow *stream;  // of Data.Observe, or NULL
     uint64_t polls_until_ns;   // after that has failed

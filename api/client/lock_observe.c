@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Only strong reads say which owner a key names. Data.Observe tells when to read again. If that
+// Only strong reads say which owner a key names. Data.Observe signals when to read again. If that
 // stream fails, the key is polled for a while.
 #include "api/client/follow.h"
 #include "api/client/homes.h"
@@ -133,9 +133,9 @@ enum status lc_observer_next(struct lc_observer *self, uint32_t wait_ms,
             return err_set(err, lc__lock_is_passing(st) ? STATUS_UNAVAILABLE : st, "%s",
                            cause.message);
         }
-        if (!self->told || strcmp(before.owner, self->holder.owner) != 0 ||
+        if (!self->has_reported || strcmp(before.owner, self->holder.owner) != 0 ||
             strcmp(before.text, self->holder.text) != 0) {
-            self->told = true;
+            self->has_reported = true;
             *out = &self->holder;
         }
         if (*out != NULL || lc__lock_now_ns() >= until_ns) { break; }

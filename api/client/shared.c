@@ -170,7 +170,7 @@ void lc__shared_reply(struct lc_shared *self, const struct lc_batch_reply *reply
 void lc__shared_over(struct lc_shared *self, bool unread) {
     struct lc_error error;
     lc__error_of_call(&self->stream->ending, &error);
-    // A proxy's limit applies to the whole stream, so only a call of its own tells about a guest.
+    // A proxy's limit applies to the whole stream, so a guest may still succeed as a separate call.
     if (error.too_large) { stop_sharing(self); }
     retire(self);
     self->is_over = true;
@@ -383,7 +383,7 @@ static struct lc_guest_reply loss_of(const struct lc_guest *self, const char *wh
 }
 
 struct lc_guest_reply lc__guest_wait(struct lc_guest *self, uint64_t until_ns,
-                                     uint64_t patience_ns) {
+                                     uint64_t silence_ns) {
     struct lc_shared *shared = self->shared;
     struct lc_node *node = shared->stream->node;
     const uint64_t since_ns = lc__now_ns();
@@ -396,7 +396,7 @@ struct lc_guest_reply lc__guest_wait(struct lc_guest *self, uint64_t until_ns,
         (void)pthread_mutex_unlock(&node->client->mu);
         has_woken = sleep_until(self, lc__failover_slice_end_ns(end_ns));
         if (!has_woken) { why = lc__failover_check_in(node, since_ns); }
-        end_ns = min_u64(lc__failover_extend(node, until_ns, patience_ns), self->deadline_ns);
+        end_ns = min_u64(lc__failover_extend(node, until_ns, silence_ns), self->deadline_ns);
         (void)pthread_mutex_lock(&node->client->mu);
     }
     shared->resuming -= self->is_awaited && self->state == WOKEN;

@@ -115,7 +115,7 @@ void lc__standby_resolve(struct lc_node *node, uint64_t now_ns) {
     node->lookup_at_ns = now_ns + LOOKUP_INTERVAL_NS;
 }
 
-// Connects to a few nodes at a time. Their greetings tell whether they serve.
+// Connects to a few nodes at a time. Their greetings report whether they serve.
 static void find_standby(const struct lc_node *node) {
     struct lc_client *client = node->client;
     uint32_t tried = 0;

@@ -107,8 +107,7 @@ struct lc_guest_reply {
 };
 // Waits until the deadline or `until_ns`, whichever is earlier. The latter moves as in
 // lc__failover_extend. After an error, only leave.
-struct lc_guest_reply lc__guest_wait(struct lc_guest *self, uint64_t until_ns,
-                                     uint64_t patience_ns);
+struct lc_guest_reply lc__guest_wait(struct lc_guest *self, uint64_t until_ns, uint64_t silence_ns);
 // `abandon`: the transaction may still be open in the node. NULL is allowed.
 void lc__guest_leave(struct lc_guest *self, bool abandon);
 

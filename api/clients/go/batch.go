@@ -218,7 +218,7 @@ func (b *batch) watch() {
 		at := now()
 		for _, it := range b.waiting {
 			// Large replies take turns, so any part may explain the wait.
-			if it.exceeded(c, watchdogTick, at-b.partAt < it.patience || c.queued(it.began)) {
+			if it.exceeded(c, watchdogTick, at-b.partAt < it.attemptTimeout || c.queued(it.began)) {
 				b.fail(it, nodeError(ErrDeadlineExceeded, c.address, tooSlow).then(pb.Action_ACTION_RESOLVE))
 			}
 		}

@@ -16,32 +16,32 @@ import (
 )
 
 const (
-	firstPatience = 3 * time.Second // per attempt; doubles when it did not suffice
-	patienceMax   = 30 * time.Second
-	heartbeat     = 2 * time.Second // the longest that a node leaves a stream silent
-	backoffMax    = 250 * time.Millisecond
-	slowCall      = 500 * time.Millisecond
+	firstAttemptTimeout = 3 * time.Second // doubles each time that it expires
+	attemptTimeoutMax   = 30 * time.Second
+	heartbeat           = 2 * time.Second // the longest that a node leaves a stream silent
+	backoffMax          = 250 * time.Millisecond
+	slowCall            = 500 * time.Millisecond
 )
 
 // call is one operation of the application over all of its attempts.
 type call struct {
-	db        *DB
-	pool      *pool
-	ctx       context.Context
-	timeout   time.Duration
-	deadline  time.Time
-	patience  time.Duration
-	hold      time.Duration // how long the node may intentionally delay its response
-	urgent    bool          // does not queue behind other calls
-	alone     bool          // does not share a stream
-	noHome    string        // why the client must not choose a home for this call
-	inDoubt   bool          // an attempt may have been applied
-	conn      *conn         // of the latest attempt
-	txnID     TxnID         // of the latest attempt of a commit
-	note      string        // of a commit
-	mayBypass bool          // an enclosing transaction; the package's own commits do not
-	failures  int
-	telling   *Error // the most informative error since the last progress
+	db             *DB
+	pool           *pool
+	ctx            context.Context
+	timeout        time.Duration
+	deadline       time.Time
+	attemptTimeout time.Duration
+	hold           time.Duration // how long the node may intentionally delay its response
+	urgent         bool          // does not queue behind other calls
+	alone          bool          // does not share a stream
+	noHome         string        // why the client must not choose a home for this call
+	inDoubt        bool          // an attempt may have been applied
+	conn           *conn         // of the latest attempt
+	txnID          TxnID         // of the latest attempt of a commit
+	note           string        // of a commit
+	mayBypass      bool          // an enclosing transaction; the package's own commits do not
+	failures       int
+	bestError      *Error // the most informative error since the last progress
 }
 
 func (db *DB) newCall(ctx context.Context) *call {
@@ -51,12 +51,14 @@ func (db *DB) newCall(ctx context.Context) *call {
 
 // restart grants a new timeout.
 func (c *call) restart(timeout time.Duration) *call {
-	c.timeout, c.deadline, c.patience = timeout, time.Now().Add(timeout+c.hold), shorter(firstPatience, timeout/3)
-	c.failures, c.telling = 0, nil
+	c.timeout, c.deadline, c.attemptTimeout = timeout, time.Now().Add(timeout+c.hold), shorter(firstAttemptTimeout, timeout/3)
+	c.failures, c.bestError = 0, nil
 	return c
 }
 
-func (c *call) limits() *limits { return &limits{patience: c.patience + c.hold, deadline: c.deadline} }
+func (c *call) limits() *limits {
+	return &limits{attemptTimeout: c.attemptTimeout + c.hold, deadline: c.deadline}
+}
 
 // interrupted returns an error if the context has ended or the database is closed.
 func (c *call) interrupted() *Error {
@@ -68,8 +70,8 @@ func (c *call) interrupted() *Error {
 
 // withLastFailure adds why the call was still retrying when it was interrupted.
 func (c *call) withLastFailure(interruption *Error) *Error {
-	if c.telling != nil {
-		interruption.Message += "; the last failure was " + c.telling.Error()
+	if c.bestError != nil {
+		interruption.Message += "; the last failure was " + c.bestError.Error()
 	}
 	return interruption
 }
@@ -191,8 +193,8 @@ func (c *call) open(method string) (*stream, *Error) {
 // recover follows the error's action. It returns nil once the next attempt may start.
 func (c *call) recover(err *Error) *Error {
 	if interruption := c.interrupted(); interruption != nil && (err.retryable() || err.Status == interruption.Status) {
-		if c.telling == nil && err.detail != nil {
-			c.telling = err
+		if c.bestError == nil && err.detail != nil {
+			c.bestError = err
 		}
 		return c.withLastFailure(interruption)
 	}
@@ -209,20 +211,20 @@ func (c *call) recover(err *Error) *Error {
 			c.pool.leave(c.conn)
 		}
 		if err.Status == ErrDeadlineExceeded || err.Status == ErrUnknownOutcome {
-			c.patience = shorter(2*c.patience, patienceMax)
+			c.attemptTimeout = shorter(2*c.attemptTimeout, attemptTimeoutMax)
 		}
 	}
 	c.failures++
 	pause := time.Duration(err.detail.GetRetryAfterMs())*time.Millisecond + jitter(c.failures)
 	last := pause >= time.Until(c.deadline)
 	// An attempt that the timeout cut short says less than the one before.
-	if err.action != pb.Action_ACTION_CHOOSE_HOME && (c.telling == nil || err.detail != nil || !last) {
-		c.telling = err
+	if err.action != pb.Action_ACTION_CHOOSE_HOME && (c.bestError == nil || err.detail != nil || !last) {
+		c.bestError = err
 	}
 	if last {
 		final := *nodeError(ErrDeadlineExceeded, err.Address, "the call timed out while choosing a home")
-		if c.telling != nil {
-			final = *c.telling
+		if c.bestError != nil {
+			final = *c.bestError
 		}
 		final.Message += fmt.Sprintf("; gave up after %v", c.timeout)
 		return &final

@@ -243,7 +243,7 @@ func (db *DB) outcome(r *pb.CommitResponse, conditions int, mutations []*pb.Muta
 	return errorf(ErrFailedPrecondition, "the commit was rejected: a key holds a value of another type, or a range deletion covers too many keys")
 }
 
-// settle returns a transaction's outcome, and aborts it for good if it has none.
+// settle returns a transaction's outcome, and permanently aborts it if it has none.
 func (c *call) settle(id TxnID, key string) (*pb.TxnStatusResponse, *Error) {
 	request, response := &pb.TxnStatusRequest{TxnId: id[:], Key: []byte(key), Settle: true}, new(pb.TxnStatusResponse)
 	for {

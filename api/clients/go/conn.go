@@ -62,7 +62,7 @@ type conn struct {
 	calledAt instant
 }
 
-// socket counts the bytes that cross a connection, which tells a slow node from a dead one.
+// socket counts the bytes that cross a connection, which distinguishes a slow node from a dead one.
 type socket struct {
 	net.Conn
 	read, written atomic.Int64

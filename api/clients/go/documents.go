@@ -68,7 +68,7 @@ func (d *documents) read(ctx context.Context, txn *Txn, keys ...string) (*schema
 	return s, rows[1:], err
 }
 
-// matches is false if a raw write has changed or deleted the entry's document. It fails if it cannot tell.
+// matches is false if a raw write has changed or deleted the entry's document. It fails if that cannot be determined.
 func (x *index) matches(entry Row, row *Row) (bool, error) {
 	document := parseDocument(stored(row))
 	if document == nil && row != nil && !(utf8.Valid(row.Value) && json.Valid(row.Value)) {

@@ -67,7 +67,7 @@ func fromPrimary(primary string) any {
 	return elements
 }
 
-// toElement converts by the declared type, because JSON does not tell 1 from 1.0.
+// toElement converts by the declared type, because JSON does not distinguish 1 from 1.0.
 func toElement(kind FieldType, value any) (element any, ok bool) {
 	switch value := value.(type) {
 	case nil:

@@ -62,9 +62,6 @@ func (db *DB) Scan(ctx context.Context, r Range, options ...ScanOption) *Iterato
 			if !page.More || !f.next(page) {
 				return false, f.err
 			}
-			if len(page.Cursor) == 0 && (page.More || len(request.Cursor) > 0 && f.fresh) {
-				return false, tooOld(f.call.conn.address) // It would repeat rows.
-			}
 			count += uint64(len(page.Rows)) // The page that reaches the limit may still say More.
 			page.More = page.More && (count == 0 || count != o.limit && !o.clearing)
 			if request.Cursor = page.Cursor; !page.More {

@@ -235,7 +235,7 @@ func (t *Txn) exchange(ctx context.Context, last *pb.TransactRequest) (response 
 	}
 	if time.Now().After(c.deadline) && !c.db.pool.busy() {
 		err = errorf(ErrDeadlineExceeded, "the transaction took longer than its timeout of %v", c.timeout)
-		if t.roundTrip == nil && c.telling != nil { // The retry started too late, so recover reports what caused it.
+		if t.roundTrip == nil && c.bestError != nil { // The retry started too late, so recover reports what caused it.
 			err = err.then(pb.Action_ACTION_SAME_NODE)
 		}
 		return nil, err

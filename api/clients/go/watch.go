@@ -99,9 +99,6 @@ func (db *DB) Watch(ctx context.Context, r Range, options WatchOptions) (*Iterat
 func receiveBatch(f *feed, request *pb.WatchRequest, bytesMax int) (*Batch, *Error) {
 	batch, size := new(Batch), 0
 	for response := new(pb.WatchResponse); f.next(response); {
-		if f.fresh && len(response.Cursor) == 0 && !response.Reset_ {
-			return nil, tooOld(f.call.conn.address)
-		}
 		if f.fresh || response.Reset_ {
 			batch, size = &Batch{Reset: response.Reset_}, 0
 		}

@@ -22,32 +22,32 @@ const (
 	watchdogTick = 100 * time.Millisecond
 	streamWait   = time.Second     // until a connection counts as full
 	overtakeMin  = 2 * time.Second // see queued
-	busyDiscount = 20              // how much slower patience runs out while the connection is busy
+	busyDiscount = 20              // how much slower the attempt timeout runs while the connection is busy
 
 	tooSlow = "the node did not respond in time"
 )
 
 // limits says how long to wait for a node.
 type limits struct {
-	patience time.Duration
-	deadline time.Time       // does not apply while the stream is queued
-	ctx      context.Context // optional, in addition to the stream's own
-	spent    time.Duration   // of the patience
+	attemptTimeout time.Duration
+	deadline       time.Time       // does not apply while the stream is queued
+	ctx            context.Context // optional, in addition to the stream's own
+	spent          time.Duration   // of the attempt timeout
 }
 
 // exceeded accounts for one tick of a watchdog. The wait starts over while a large response is arriving.
 func (l *limits) exceeded(c *conn, tick time.Duration, queued bool) bool {
 	if at := c.receivingAt.get(); at != 0 && now()-at < tick+watchdogTick {
 		l.spent = 0
-		if time.Until(l.deadline) < l.patience {
-			l.deadline = time.Now().Add(l.patience)
+		if time.Until(l.deadline) < l.attemptTimeout {
+			l.deadline = time.Now().Add(l.attemptTimeout)
 		}
 	}
 	if queued {
 		tick /= busyDiscount
 	}
 	l.spent += tick
-	return l.spent > l.patience || !queued && time.Now().After(l.deadline) || l.ctx != nil && l.ctx.Err() != nil
+	return l.spent > l.attemptTimeout || !queued && time.Now().After(l.deadline) || l.ctx != nil && l.ctx.Err() != nil
 }
 
 // stream is one gRPC call of any kind. Its errors have ACTION_RESOLVE if it may have reached the
@@ -108,7 +108,7 @@ func (s *stream) watch(l *limits) (stop func()) {
 	var mu sync.Mutex
 	var timer *time.Timer
 	left, tick := *l, watchdogTick
-	if quiet := shorter(l.patience, time.Until(l.deadline)); l.ctx == nil && quiet > 2*heartbeat {
+	if quiet := shorter(l.attemptTimeout, time.Until(l.deadline)); l.ctx == nil && quiet > 2*heartbeat {
 		tick = heartbeat * 3 / 4 // Thousands of healthy watches must cost no ticks.
 	}
 	mu.Lock()
@@ -176,8 +176,8 @@ func (s *stream) learnEpoch() {
 	}
 	headers, _ := s.grpc.Header()
 	for _, text := range headers["lightcone-epoch"] {
-		told, err := strconv.ParseUint(text, 16, 64)
-		for known := s.epoch.Load(); err == nil && known < told && !s.epoch.CompareAndSwap(known, told); {
+		epoch, err := strconv.ParseUint(text, 16, 64)
+		for known := s.epoch.Load(); err == nil && known < epoch && !s.epoch.CompareAndSwap(known, epoch); {
 			known = s.epoch.Load()
 		}
 	}

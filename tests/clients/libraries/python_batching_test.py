@@ -360,7 +360,7 @@ class AsyncioTest(BatchCase):
                 self.assertEqual((await read, self.proxy.calls["Batch"]), (None, 1))
         blocked = threading.Event()
         self.proxy.rules["Batch"] = iter([lambda forward, _: blocked.wait(60) and forward()])
-        self.enterContext(mock.patch("lightcone.wire._patience", return_value=lambda: 0 if blocked.is_set() else 60))
+        self.enterContext(mock.patch("lightcone.wire._time_left", return_value=lambda: 0 if blocked.is_set() else 60))
         self.enterContext(mock.patch("lightcone.runtime_asyncio._GRACE", 60))
         asyncio.run(main())
 

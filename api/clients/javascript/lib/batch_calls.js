@@ -48,12 +48,12 @@ class FirstPage {
     stream.hold(request.length);
   }
 
-  async receive(patienceMs, limitMs, deadline = Infinity) {
+  async receive(attemptMs, limitMs, deadline = Infinity) {
     const item = newItem(0);
     let reply;
     item.scan = this.#request;
     try {
-      reply = await this.#stream.ask(item, item.scan.length, waiting(patienceMs, limitMs, deadline, this.#options.signal));
+      reply = await this.#stream.ask(item, item.scan.length, waiting(attemptMs, limitMs, deadline, this.#options.signal));
     } finally {
       this.#options.slot.leave(reply?.scan !== undefined);
       this.close();
@@ -100,11 +100,11 @@ class Steps {
   }
 
   // Returns the next response, or a promise of it.
-  receive(patienceMs, limitMs) {
-    return this.#responses.shift() ?? this.#exchange(patienceMs, limitMs);
+  receive(attemptMs, limitMs) {
+    return this.#responses.shift() ?? this.#exchange(attemptMs, limitMs);
   }
 
-  async #exchange(patienceMs, limitMs) {
+  async #exchange(attemptMs, limitMs) {
     const { timeoutMs, signal } = this.#options;
     const item = newItem(this.#slot && timeoutMs < Infinity ? Math.ceil(timeoutMs) : 0);
     const requests = [];
@@ -119,7 +119,7 @@ class Steps {
     this.#slot = undefined;
     this.#hasResponded = false;
     try {
-      const { error, transact } = await this.#stream.ask(item, size, waiting(patienceMs, limitMs, this.#deadline, signal));
+      const { error, transact } = await this.#stream.ask(item, size, waiting(attemptMs, limitMs, this.#deadline, signal));
       if (error) throw rejection(this.link, error);
       this.#hasResponded = true;
       this.#responses = transact.responses;

@@ -63,7 +63,7 @@ class BatchStream {
     return this.#pending.size === 0 && this.#heldBytes === 0;
   }
 
-  // Tells whether a new call may start here.
+  // Returns whether a new call may start here.
   admits(size, now) {
     const hasRoom = this.#bytes + size + this.#heldBytes <= BYTES_MAX && this.#pending.size < PENDING_MAX;
     return hasRoom && now < this.#retireAt;

@@ -13,8 +13,8 @@ const { greet } = require('./greeting.js');
 
 const HEARTBEAT_MS = 2000; // between two messages of a watch or a subscription, at most
 const READS = ['Read', 'KeyHistory', 'Show']; // unary, with responses that may be large
-const PATIENCE_MS = 3000; // What a node gets for an answer. It doubles when it did not suffice.
-const PATIENCE_MAX_MS = 30000;
+const ATTEMPT_MS = 3000; // It doubles each time that it expires.
+const ATTEMPT_MAX_MS = 30000;
 const BYTES_PER_MS = 256; // A large request gets more time, as on a link this slow.
 const PAUSE_MAX_MS = 250;
 const DAY_MS = 86400000;
@@ -30,10 +30,10 @@ function checkCallOptions(options) {
 
 const isAny = (error, ...kinds) => kinds.some((kind) => error instanceof kind);
 
-// Tells whether the transaction's id is aborted for good.
+// Returns whether the transaction's id is permanently aborted.
 const isSettled = (error) => actionOf(error) === 'NEW_ID';
 
-// Tells whether a commit that was sent, and ended so, may have been applied.
+// Returns whether a commit that was sent may have been applied despite this error.
 const leavesDoubt = (error) => !error.fromNode || actionOf(error) === 'RESOLVE';
 
 const mayRepeat = (error) => !['GIVE_UP', 'NEW_ID'].includes(actionOf(error));
@@ -48,7 +48,7 @@ class Call {
   #overtaken; // a timeout while other calls got responses, which is no reason to leave the link
   #failures = 0;
   #reasons; // by address, the latest one last
-  #patienceMs;
+  #attemptMs;
   #deadline;
 
   constructor({ nodes, keyspace, timeoutMs, traceparent, signal, noBareName, isStrict, isUrgent }) {
@@ -63,11 +63,11 @@ class Call {
     // W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
     this.#headers = typeof traceparent === 'string' && TRACEPARENT.test(traceparent) ? { traceparent } : undefined;
     this.mayBatch = !isUrgent && !this.#headers;
-    this.#patienceMs = Math.min(PATIENCE_MS, timeoutMs / 3);
+    this.#attemptMs = Math.min(ATTEMPT_MS, timeoutMs / 3);
     this.renew();
   }
 
-  // Starts the timeout anew: a stream has made progress.
+  // Restarts the timeout, after a stream has made progress.
   renew() {
     this.#deadline = performance.now() + this.timeoutMs;
     this.#reasons?.clear();
@@ -90,20 +90,20 @@ class Call {
 
   // Gives one attempt the whole timeout. Health checks still detect a frozen node.
   expectSlowResponse() {
-    this.#patienceMs = Math.min(this.timeoutMs, DAY_MS);
+    this.#attemptMs = Math.min(this.timeoutMs, DAY_MS);
   }
 
   left(now = performance.now()) {
     return this.#deadline - now;
   }
 
-  patience(now = performance.now()) {
-    return Math.max(1, Math.min(this.#patienceMs, this.left(now)));
+  attemptMs(now = performance.now()) {
+    return Math.max(1, Math.min(this.#attemptMs, this.left(now)));
   }
 
   // Returns how long an attempt may last on a link that makes progress. That leaves time to try another node.
   limit(now = performance.now()) {
-    return Math.max(this.patience(now), Math.min(this.left(now) / 2, PATIENCE_MAX_MS));
+    return Math.max(this.attemptMs(now), Math.min(this.left(now) / 2, ATTEMPT_MAX_MS));
   }
 
   // Calls `use` with a link to the right cluster. A node that was never reached thus leaves no doubt.
@@ -118,7 +118,7 @@ class Call {
     const hold = { cancel() {} };
     link.calls.add(hold);
     try {
-      await greet(this.nodes, link, this.patience(), this.signal);
+      await greet(this.nodes, link, this.attemptMs(), this.signal);
       this.nodes.checkOpen();
       return use(link);
     } finally {
@@ -133,11 +133,11 @@ class Call {
   async #send(link, method, request) {
     const { throttles } = this.nodes;
     const began = performance.now();
-    const wantedMs = SLOW_METHODS.includes(method) ? DAY_MS : this.#patienceMs + this.serverWaitMs + request.length / BYTES_PER_MS;
+    const wantedMs = SLOW_METHODS.includes(method) ? DAY_MS : this.#attemptMs + this.serverWaitMs + request.length / BYTES_PER_MS;
     const aloneMs = Math.max(1, Math.min(wantedMs, this.left(began))); // A call on its own needs no more time, and gets the node's verdict sooner.
     const timeoutMs = throttles.calls > 1 ? Math.max(aloneMs, this.limit(began)) : aloneMs;
     // HTTP/2 interleaves requests, so none may finish before those that were sent later.
-    const silenceMs = timeoutMs > aloneMs && (() => Math.max(aloneMs, this.#patienceMs + throttles.bytes / BYTES_PER_MS));
+    const silenceMs = timeoutMs > aloneMs && (() => Math.max(aloneMs, this.#attemptMs + throttles.bytes / BYTES_PER_MS));
     const options = { began, timeoutMs, silenceMs, deadline: Math.max(this.#deadline, began + 1), headers: this.#headers, signal: this.signal };
     // A node on gRPC 1.83 cuts off a response at its timeout. A long one costs the node's verdict, so it needs evidence of a narrow link.
     if (began < this.nodes.narrowUntil && READS.includes(method)) options.nodeTimeoutMs = Math.max(timeoutMs, Math.min(this.left(began), DAY_MS));
@@ -222,29 +222,29 @@ class Call {
     return new DeadlineExceeded('the call timed out while choosing a home', { address });
   }
 
-  // Prepares the next try, or throws when there shall be none.
+  // Prepares the next attempt, or throws if there is none.
   async recover(failure) {
     this.signal?.throwIfAborted();
     if (!mayRepeat(failure)) throw failure;
     this.mayBatch &&= failure.fromNode; // Sharing may be the cause, as when transactions together exceed a proxy's limit.
     this.#reasons ??= new Map();
-    const cause = failure instanceof Unavailable && !failure.fromNode && this.#link && await this.nodes.examine(this.#link, this.patience());
+    const cause = failure instanceof Unavailable && !failure.fromNode && this.#link && await this.nodes.examine(this.#link, this.attemptMs());
     this.signal?.throwIfAborted();
     if (wantsFailover(failure) && failure !== this.#overtaken) this.leaveNode();
     let error = cause ? new Unauthenticated(cause, { address: failure.address }) : failure;
     // The fault may be this node's alone, so it is final only when all have it.
     if (cause && this.nodes.cluster.addresses.every((it) => it === error.address || this.#reasons.get(it) instanceof Unauthenticated)) throw error;
-    if (isAny(error, DeadlineExceeded, UnknownOutcome)) this.#patienceMs = Math.min(2 * this.#patienceMs, PATIENCE_MAX_MS);
+    if (isAny(error, DeadlineExceeded, UnknownOutcome)) this.#attemptMs = Math.min(2 * this.#attemptMs, ATTEMPT_MAX_MS);
     if (error.homes) error = this.#chooseHome(error);
     this.#failures += 1;
     const pauseMs = error.retryAfterMs + Math.random() * Math.min(PAUSE_MAX_MS, 2 * 2 ** this.#failures);
     const isLast = pauseMs >= this.left();
-    if (!(isLast && error instanceof DeadlineExceeded && this.#reasons.size > 0)) { // A try that was cut short tells less than the one before.
+    if (!(isLast && error instanceof DeadlineExceeded && this.#reasons.size > 0)) { // An attempt that was cut short is less informative than the previous one.
       this.#reasons.delete(error.address);
       this.#reasons.set(error.address, error);
     }
     if (isLast) {
-      const weight = (reason) => 2 * reason.fromNode + (reason instanceof Unauthenticated); // A node's word says most, then a failed handshake.
+      const weight = (reason) => 2 * reason.fromNode + (reason instanceof Unauthenticated); // A node's error is the most informative, then a failed handshake.
       const others = [...this.#reasons.values()].sort((a, b) => weight(a) - weight(b));
       const last = others.pop();
       const message = [last.message, `gave up after ${this.timeoutMs} ms`, ...others.map((other) => other.message)].join('; ');

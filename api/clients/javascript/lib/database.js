@@ -258,9 +258,9 @@ class Database {
 
   async settle(txnId, key, ...rest) {
     const [call] = this.#call('settle', rest);
-    const told = await outcome.settle(call, toBytes(txnId, 'txnId'), toKey(key));
-    this.#nodes.observe(told.timestamp);
-    return told.result === outcome.COMMITTED ? told.timestamp : undefined;
+    const settled = await outcome.settle(call, toBytes(txnId, 'txnId'), toKey(key));
+    this.#nodes.observe(settled.timestamp);
+    return settled.result === outcome.COMMITTED ? settled.timestamp : undefined;
   }
 
   consume(topic, ...rest) {

@@ -26,7 +26,7 @@ async function* states(call, key) {
     try {
       stream = await call.open('Observe', () => ({ keyspace: call.keyspace, key, hlc: call.nodes.newest }));
       for (;;) {
-        const { header, holder } = await stream.receive(call.patience() + HEARTBEAT_MS);
+        const { header, holder } = await stream.receive(call.attemptMs() + HEARTBEAT_MS);
         call.nodes.observe(header?.certificate?.timestamp ?? 0n);
         yield leaderOf(holder);
         call.renew();

@@ -31,7 +31,7 @@ function toInteger(value) {
 // Beyond the safe integers, different integers round to the same number.
 const isInexact = (value) => isExactNumber(value) && Math.abs(toNumber(value)) > Number.MAX_SAFE_INTEGER && !survives(String(value));
 
-// Each type converts a value to its tuple element, or to undefined. JSON does not tell 1 from 1.0, so the declaration decides.
+// Each type converts a value to its tuple element, or to undefined. JSON does not distinguish 1 from 1.0, so the declaration decides.
 const TYPES = new Map([
   ['string', { expected: 'a Unicode string', convert: (value) => (typeof value === 'string' && !/\p{Surrogate}/u.test(value) ? value : undefined) }],
   ['integer', { expected: 'an integer within ±(2^53 - 1)', convert: toInteger }],
@@ -132,7 +132,7 @@ class Index {
     return document && ifValid(() => this.entry(document, primary));
   }
 
-  // Returns the document of an entry, or undefined if a raw write has changed or deleted it. Throws InvalidArgument if it cannot tell.
+  // Returns the document of an entry, or undefined if a raw write has changed or deleted it. Throws InvalidArgument if that cannot be determined.
   match(key, primary, stored) {
     let document;
     try {

@@ -30,7 +30,7 @@ function unknown({ fullName: keyspace }, txnId, key, cause) {
   return Object.assign(new UnknownOutcome(`${message}: ${cause?.message ?? String(cause)}`, { keyspace, key, txnId, cause }), { address: cause?.address ?? '' });
 }
 
-// Returns the outcome of a transaction. One that has none is aborted for good, whatever is still on its way.
+// Returns the outcome of a transaction. One that has none is aborted permanently, even if a request is still in flight.
 async function settle(call, txnId, key) {
   const request = { keyspace: call.keyspace, txnId, key, settle: true };
   for (;;) {
@@ -80,15 +80,15 @@ function timestampOf(call, outcome, request) {
   throw new FailedPrecondition('the commit was rejected: a key holds a value of another type, or a range delete covers too many keys');
 }
 
-// Repeats a commit under its id until a node tells the outcome. Settling spends the id, so it comes last.
+// Repeats a commit under its id until a node reports the outcome. Settling uses up the id, so it comes last.
 async function send(call, request, maySettle) {
   const outcome = await call.ask('Commit', request).catch(async (error) => {
     if (!call.isInDoubt || (isSettled(error) && error.txnId.equals(request.txnId))) throw error;
     const home = homeOf(request.mutations, request.conditions);
     if (!maySettle) throw unknown(call, request.txnId, home, error);
-    const told = await resolve(call, request.txnId, home, request);
-    if (told.result === ABORTED) throw withoutDoubt(error);
-    return told;
+    const resolved = await resolve(call, request.txnId, home, request);
+    if (resolved.result === ABORTED) throw withoutDoubt(error);
+    return resolved;
   });
   warn.fromNode(outcome, request.mutations);
   return outcome;
@@ -125,7 +125,7 @@ function newTxnId() {
   return id;
 }
 
-// Tells whether the ID was generated over a day ago, so that its commit may only be settled.
+// Returns whether the ID was generated over a day ago, so that its commit may only be settled.
 function isLateRetry(txnId) {
   const id = Buffer.from(txnId);
   return id.readUInt16BE(TIME_BYTES) === GENERATED && id.readUIntBE(0, TIME_BYTES) + DAY_MS < Date.now();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds out why a connection has failed, with short ones of its own: gRPC does not tell. They carry no call and no token.
+// Diagnoses a failed connection with short test connections, since gRPC gives no cause. They carry no call and no token.
 'use strict';
 const { once } = require('node:events');
 const net = require('node:net');
@@ -8,11 +8,11 @@ const { clearTimeout, performance, setTimeout } = require('./clock.js');
 const { split } = require('./cluster.js');
 const { HOST } = require('./credentials.js');
 
-const HINT_PATIENCE_MS = 1000; // What a client without TLS spends on a node that may be dead.
+const HINT_TIMEOUT_MS = 1000; // How long a client without TLS waits for a node that may be dead.
 const SETTINGS = Buffer.from([4, 0, 0, 0, 0, 0]); // the head of that frame, after its length
 const PREFACE = Buffer.concat([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0'), SETTINGS]);
 
-// Tells by `isGreeted` whether the node begins HTTP/2. With TLS 1.3 only this shows that it has accepted the client.
+// `isGreeted` reports whether the node begins HTTP/2. With TLS 1.3 only this shows that it has accepted the client.
 // `distrust` is what is wrong with the node's certificate.
 function greet(address, tlsOptions, deadline) {
   const [host, port] = split(address);
@@ -36,11 +36,11 @@ function greet(address, tlsOptions, deadline) {
   });
 }
 
-// Returns the `cause`, unless TLS is not at fault, and `isPlain` if the node speaks HTTP/2 without TLS.
+// Returns the `cause`, unless TLS is not at fault, and `isPlain` if the node uses HTTP/2 without TLS.
 async function examine(address, files, timeoutMs) {
   const deadline = performance.now() + timeoutMs;
   if (!files) {
-    const { isGreeted } = await greet(address, { rejectUnauthorized: false }, Math.min(deadline, performance.now() + HINT_PATIENCE_MS));
+    const { isGreeted } = await greet(address, { rejectUnauthorized: false }, Math.min(deadline, performance.now() + HINT_TIMEOUT_MS));
     return isGreeted ? { cause: 'the node requires TLS: specify a certificate directory with ?tls=DIR or LIGHTCONE_CERTS' } : {};
   }
   const greetWith = (secureContext) => greet(address, { secureContext, rejectUnauthorized: true }, deadline);

@@ -20,7 +20,7 @@ const rowsOf = (keys, rows) => rows.map((row, i) => (row.found ? serializable(fi
 const valuesOf = (keys, rows) => rows.map((row) => (row.found ? row.value : undefined));
 
 // The fields are not enumerable, so that the pair compares and prints as [key, value].
-// A subclass with getters would be far cheaper, but deepStrictEqual would tell it from an array.
+// A subclass with getters would be far cheaper, but deepStrictEqual would distinguish it from an array.
 function pairOf({ key, value, expiresAt, version, others }) {
   const pair = [key, value];
   Object.defineProperty(pair, 'key', { value: key });

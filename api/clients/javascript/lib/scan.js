@@ -25,7 +25,7 @@ async function* pages(call, cursor, request) {
       for (let count = 1, since = performance.now(); !cursor.isDone; count++) {
         slowAt = performance.now() + SLOW_PAGE_MS;
         const deadline = stream.link.watches.size > 0 ? performance.now() + call.limit() : Infinity;
-        const page = await stream.receive(call.patience(), call.limit(), deadline);
+        const page = await stream.receive(call.attemptMs(), call.limit(), deadline);
         call.mayBatch = false; // Later pages need the flow control of a stream of their own.
         token = page.cursor;
         cursor.advance(page.rows.length, page);

@@ -182,7 +182,7 @@ class Subscription {
       if (this.#isLeaving) this.#halfClose();
       this.#flush();
       for (let visibilityMs; ;) {
-        const response = await stream.receive(call.patience() + HEARTBEAT_MS);
+        const response = await stream.receive(call.attemptMs() + HEARTBEAT_MS);
         call.renew();
         this.#hasConnected = true;
         this.#received += response.effects.length;

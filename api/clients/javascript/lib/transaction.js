@@ -203,7 +203,7 @@ class Attempt {
     const responses = new Map();
     for (const request of requests) {
       const now = performance.now();
-      const response = await this.#stream.receive(this.#call.patience(now), this.#call.limit(now));
+      const response = await this.#stream.receive(this.#call.attemptMs(now), this.#call.limit(now));
       if (response.error) throw fromDetail(response.error, this.#stream.link.address);
       if (response.begun) Object.assign(this.#tries, { begin: this.#tries.begin ?? response.begun.begin, retry: response.begun.retry });
       this.#call.nodes.observe(response.rows?.snapshot ?? 0n);
@@ -365,9 +365,9 @@ async function run(call, fn, conditions, note) {
     }
     if (attempt.isCommitSent && leavesDoubt(error)) {
       if (!call.signal?.aborted) call.leaveNode();
-      const told = await outcome.resolve(call, tries.txnId, error.key?.length > 0 ? error.key : outcome.homeOf([...attempt.firsts.values()], conditions));
-      if (told.result !== outcome.ABORTED) {
-        txn.timestamp = outcome.timestampOf(call, told, { conditions, guarded: attempt.guarded });
+      const resolved = await outcome.resolve(call, tries.txnId, error.key?.length > 0 ? error.key : outcome.homeOf([...attempt.firsts.values()], conditions));
+      if (resolved.result !== outcome.ABORTED) {
+        txn.timestamp = outcome.timestampOf(call, resolved, { conditions, guarded: attempt.guarded });
         return result;
       }
       [tries.txnId, error] = [outcome.newTxnId(), outcome.withoutDoubt(error)];

@@ -30,7 +30,7 @@ async function* follow(call, request) {
     try {
       stream = await call.open('Watch', () => ({ ...request, after: String(resolved), cursors: true }));
       for (const held = []; ;) { // a part of one timestamp or restore; it comes again after a break
-        const message = await stream.receive(call.patience() + HEARTBEAT_MS);
+        const message = await stream.receive(call.attemptMs() + HEARTBEAT_MS);
         request.oldest = false;
         if (message.cursor.length > 0) request.cursor = message.cursor;
         if (message.resolved > resolved) resolved = message.resolved;

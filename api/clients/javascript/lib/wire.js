@@ -45,8 +45,8 @@ function dueOf(link, { began, timeoutMs, silenceMs, deadline }) {
   return Math.min(deadline, since + timeoutMs, silenceMs ? Math.max(since, link.progressAt) + silenceMs() : Infinity);
 }
 
-function waiting(patienceMs, limitMs, deadline = Infinity, signal = undefined) {
-  return { began: performance.now(), timeoutMs: Math.max(patienceMs, limitMs), silenceMs: () => patienceMs, deadline, signal };
+function waiting(attemptMs, limitMs, deadline = Infinity, signal = undefined) {
+  return { began: performance.now(), timeoutMs: Math.max(attemptMs, limitMs), silenceMs: () => attemptMs, deadline, signal };
 }
 
 // Calls `giveUp` when the wait is due. Returns a function that disarms it.
@@ -71,9 +71,9 @@ function translate(nodes, link, method, error, signal) {
     const fields = DETAIL.decode(detail);
     // A node cannot know that this package repeats only idempotent changes.
     if ((isAdmin(method) || method === 'Amend') && fields.action === 'ACTION_GIVE_UP') delete fields.action;
-    const told = fromDetail(fields, link.address);
-    if (told.reason === 'WRONG_CLUSTER') nodes.cluster.foreign.add(link.address);
-    return told;
+    const reported = fromDetail(fields, link.address);
+    if (reported.reason === 'WRONG_CLUSTER') nodes.cluster.foreign.add(link.address);
+    return reported;
   }
   if (nodes.isClosed) return new Cancelled('the database is closed');
   if (error.code === grpc.status.CANCELLED && signal?.aborted) return new Cancelled('the call was aborted', { address: link.address });
@@ -182,9 +182,9 @@ class Stream {
     if (this.#call.writable) this.#call.end();
   }
 
-  // Returns the next message; the end of the stream is an error. Waits for `patienceMs`, or up to `limitMs` while other requests get responses.
-  async receive(patienceMs, limitMs = 0, deadline = Infinity) {
-    const disarm = watchProgress(this.link, waiting(patienceMs, limitMs, deadline), () => {
+  // Returns the next message; the end of the stream is an error. Waits for `attemptMs`, or up to `limitMs` while other requests get responses.
+  async receive(attemptMs, limitMs = 0, deadline = Infinity) {
+    const disarm = watchProgress(this.link, waiting(attemptMs, limitMs, deadline), () => {
       this.#isSilent = true;
       this.#call.cancel();
     });

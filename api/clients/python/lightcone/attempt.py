@@ -213,7 +213,7 @@ class Attempt:
                     self._stream.close()
 
     async def abandon(self) -> None:
-        """Like `close`, but lets a Batch stream tell the node before the application can block the event loop."""
+        """Like `close`, but lets a Batch stream notify the node before the application can block the event loop."""
         self.close()
         await self._call.nodes.runtime.yield_now()
 
@@ -268,7 +268,7 @@ class Attempt:
         try:
             stream, steps = await self._send()
             for step in steps:
-                response = stream.buffered() or await stream.receive(self._call.patience(), self._call.limit())
+                response = stream.buffered() or await stream.receive(self._call.attempt_timeout(), self._call.limit())
                 if (kind := response.WhichOneof("response")) == "error":
                     raise from_detail(response.error, stream.link.address)
                 if kind == "begun":

@@ -16,7 +16,7 @@ from . import lightcone_pb2 as pb
 from .encoding import varint
 from .page import BatchReply, BatchResponse
 from .pipe import CLOSED, TIMED_OUT, Status, Ticket
-from .runtime import Flag, Metadata, Patience, Runtime
+from .runtime import Flag, Metadata, TimeLeft, Runtime
 
 if TYPE_CHECKING:
     from .nodes import Link
@@ -31,8 +31,8 @@ _GARBLED = CLOSED._replace(details="its reply is malformed or too large")
 
 
 class Item(Ticket):
-    def __init__(self, tag: int, patience: Patience) -> None:
-        self.tag, self.patience = tag, patience
+    def __init__(self, tag: int, time_left: TimeLeft) -> None:
+        self.tag, self.time_left = tag, time_left
 
 
 class Batch:
@@ -87,9 +87,9 @@ class Batch:
             self.is_retired = True
         self.pipe.send(b"\x0a%b%b" % (varint(len(item)), item))
 
-    def expect(self, patience: Patience, seconds_min: float) -> Item:
-        """Returns an item to send. Its patience lasts at least `seconds_min`."""
-        item = Item(next(self.numbers), patience)
+    def expect(self, time_left: TimeLeft, seconds_min: float) -> Item:
+        """Returns an item to send. Its timeout is at least `seconds_min`."""
+        item = Item(next(self.numbers), time_left)
         self._pending[item.tag] = item
         self._used_at = clock.now()
         if self.status is not None:
@@ -138,7 +138,7 @@ class Batch:
         now, pause = clock.now(), IDLE / 2
         self._timer_at = now + pause
         for item in self._pending.copy().values():
-            if (left := item.patience()) > 0:
+            if (left := item.time_left()) > 0:
                 pause = min(pause, left)
             else:
                 self.drop(item, TIMED_OUT)

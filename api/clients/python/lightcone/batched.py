@@ -15,7 +15,7 @@ from .encoding import varint
 from .errors import LightconeError, Unavailable, from_detail
 from .page import Page
 from .pipe import CLOSED, Status
-from .runtime import Patience
+from .runtime import TimeLeft
 
 STEPS_MAX = 64 << 10  # bytes in an item of a transaction, unless it has only one request
 TOO_LARGE = re.compile(r"(?i)http.*status\D{0,8}413\b")
@@ -87,14 +87,14 @@ class Nested:
                 self.batch.leave(self)
 
     def _abandon(self) -> None:
-        """Tells the node, if it holds anything for this stream."""
+        """Notifies the node, if it holds anything for this stream."""
 
-    async def _exchange(self, name: str, field: bytes, request: bytes, patience: Patience) -> Any:
+    async def _exchange(self, name: str, field: bytes, request: bytes, time_left: TimeLeft) -> Any:
         with self._lock:
             if self._is_canceled or (self._item is None and self.batch.status is not None):
                 raise ConnectionAbortedError
             if (item := self._item) is None:
-                item = self._item = self.batch.expect(patience, patience())
+                item = self._item = self.batch.expect(time_left, time_left())
                 self.batch.send(item.tag, field, request, self._timeout_ms)
         await self.batch.pipe.wait(item)
         self._item = None
@@ -102,9 +102,9 @@ class Nested:
 
 
 class FirstPage(Nested):
-    async def receive(self, patience: Patience) -> Any:
+    async def receive(self, time_left: TimeLeft) -> Any:
         try:
-            return Page(await self._exchange("scan", _SCAN, self._requests[0], patience))
+            return Page(await self._exchange("scan", _SCAN, self._requests[0], time_left))
         except DecodeError:
             raise _stop_batching(self.batch, "the reply is malformed") from None
 
@@ -117,10 +117,10 @@ class Steps(Nested):
         self._id = b""  # the encoded field, while the node may have the transaction
         self.responses: collections.deque[pb.TransactResponse] = collections.deque()  # received, but not yet returned
 
-    async def receive(self, patience: Patience) -> Any:
+    async def receive(self, time_left: TimeLeft) -> Any:
         if not self.responses:
             self._id = self._id or b"\x08" + varint(next(self.batch.numbers))
-            responses = (await self._exchange("transact", _TRANSACT, self._next_item(), patience)).responses[:]
+            responses = (await self._exchange("transact", _TRANSACT, self._next_item(), time_left)).responses[:]
             if not responses:
                 raise _stop_batching(self.batch, "the reply is empty")
             del self._requests[:len(responses)]

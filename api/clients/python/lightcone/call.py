@@ -15,8 +15,8 @@ from .runtime import Metadata
 from .throttle import SMALL_MAX, Slot
 
 HEARTBEAT = 2.0  # Seconds between two messages of a watch or a subscription, at most.
-_PATIENCE = 3.0  # Seconds that a node gets for an answer. They double when they did not suffice.
-_PATIENCE_MAX = 30.0
+_ATTEMPT_TIMEOUT = 3.0  # seconds; it doubles each time that it expires
+_ATTEMPT_TIMEOUT_MAX = 30.0
 _BYTES_PER_SECOND = 256 << 10  # A large request gets more time, as on a link this slow.
 _PAUSE_MAX = 0.25
 _DAY = 86400
@@ -30,12 +30,12 @@ def check_timeout(timeout: Duration, name: str = "timeout") -> float:
 
 
 def is_settled(error: LightconeError) -> bool:
-    """Tells whether the transaction's id is aborted for good."""
+    """Returns whether the transaction's id is permanently aborted."""
     return error._action == pb.ACTION_NEW_ID
 
 
 def leaves_doubt(error: LightconeError) -> bool:
-    """Tells whether a commit that was sent, and ended so, may have been applied."""
+    """Returns whether a commit that was sent may have been applied despite this error."""
     return not error.from_node or error._action == pb.ACTION_RESOLVE
 
 
@@ -66,11 +66,11 @@ class Call:
         self._overtaken: LightconeError | None = None  # a timeout while other calls got responses, which is no reason to leave the link
         self._failures = 0
         self._reasons: dict[str, LightconeError] = {}  # by address, the latest one last
-        self._patience = _clamp(timeout / 3, 0, _PATIENCE)
+        self._attempt_timeout = _clamp(timeout / 3, 0, _ATTEMPT_TIMEOUT)
         self.renew()
 
     def renew(self) -> None:
-        """Starts the timeout anew: a stream has made progress."""
+        """Restarts the timeout, after a stream has made progress."""
         self._deadline = clock.now() + self.timeout
         self._reasons.clear()
 
@@ -96,29 +96,29 @@ class Call:
 
     def expect_slow_response(self) -> None:
         """Gives one attempt the whole timeout. Health checks still detect a frozen node."""
-        self._patience = min(self.timeout, _DAY)
+        self._attempt_timeout = min(self.timeout, _DAY)
 
     def left(self) -> float:
         return self._deadline - clock.now()
 
-    def patience(self) -> float:
-        return _clamp(self._patience, 0.001, self.left())
+    def attempt_timeout(self) -> float:
+        return _clamp(self._attempt_timeout, 0.001, self.left())
 
     def limit(self) -> float:
         """Returns how long an attempt may last on a link that makes progress. That leaves time to try another node."""
-        return _clamp(self.left() / 2, self.patience(), _PATIENCE_MAX)
+        return _clamp(self.left() / 2, self.attempt_timeout(), _ATTEMPT_TIMEOUT_MAX)
 
     async def _greet(self, link: Link) -> None:
         """Checks the link's cluster before any request, so that a node that was never reached leaves no doubt. A failure gives the link back."""
         try:
-            await greeting.greet(self.nodes, link, self.patience())
+            await greeting.greet(self.nodes, link, self.attempt_timeout())
         except BaseException:
             self.nodes.give_back(link)
             raise
 
     def _silence(self, alone: float) -> float:
         """HTTP/2 interleaves requests, so none may finish before those that were sent later."""
-        return max(alone, self._patience + self.nodes.throttles.bytes / _BYTES_PER_SECOND)
+        return max(alone, self._attempt_timeout + self.nodes.throttles.bytes / _BYTES_PER_SECOND)
 
     async def _send(self, method: str, request: bytes) -> Any:
         link = self._link = self.nodes.take()
@@ -126,8 +126,8 @@ class Call:
             await self._greet(link)
         began, batch = clock.now(), None
         left = self._deadline - began
-        alone = _clamp(self._patience + self.server_wait + len(request) / _BYTES_PER_SECOND, 0.001, left)
-        calls, limit = self.nodes.throttles.calls, _clamp(left / 2, alone, _PATIENCE_MAX)
+        alone = _clamp(self._attempt_timeout + self.server_wait + len(request) / _BYTES_PER_SECOND, 0.001, left)
+        calls, limit = self.nodes.throttles.calls, _clamp(left / 2, alone, _ATTEMPT_TIMEOUT_MAX)
         timeout = limit if calls > 1 else alone  # A call on its own gets the node's verdict sooner.
         silence = functools.partial(Call._silence, self, alone)
         try:
@@ -213,7 +213,7 @@ class Call:
             self.nodes.leave(self._link)
 
     async def recover(self, error: LightconeError) -> None:
-        """Prepares the next try, or raises an error when there shall be none."""
+        """Prepares the next attempt, or raises an error if there is none."""
         if not may_repeat(error):
             raise error
         if error._homes:
@@ -222,7 +222,7 @@ class Call:
             self.nodes.homes.setdefault(self.keyspace, error._homes[0])  # This is atomic, so the first of concurrent calls decides.
         cause = ""
         if isinstance(error, Unavailable) and not error.from_node and self._link is not None:
-            cause = await self.nodes.examine(self._link, self.patience())
+            cause = await self.nodes.examine(self._link, self.attempt_timeout())
         if error._action in (pb.ACTION_NEXT_NODE, pb.ACTION_RESOLVE) and error is not self._overtaken:
             self.leave_node()
         if cause:  # The fault may be this node's alone, so it is final only when all have it.
@@ -232,15 +232,15 @@ class Call:
         if error._homes:
             error = DeadlineExceeded("the call timed out while choosing a home", address=error.address)
         elif isinstance(error, (DeadlineExceeded, UnknownOutcome)):
-            self._patience = min(2 * self._patience, _PATIENCE_MAX)
+            self._attempt_timeout = min(2 * self._attempt_timeout, _ATTEMPT_TIMEOUT_MAX)
         self._failures += 1
         pause = error.retry_after_ms / 1000 + random.uniform(0, min(_PAUSE_MAX, 0.002 * 2 ** min(self._failures, 10)))
         is_last = pause >= self.left()
-        if not (is_last and isinstance(error, DeadlineExceeded) and self._reasons):  # A try that was cut short tells less than the one before.
+        if not (is_last and isinstance(error, DeadlineExceeded) and self._reasons):  # An attempt that was cut short is less informative.
             self._reasons.pop(error.address, None)
             self._reasons[error.address] = error
         if is_last:
-            # A node's word says most, then a failed handshake.
+            # A node's error is the most informative, then a failed handshake.
             *others, last = sorted(self._reasons.values(), key=lambda reason: (reason.from_node, isinstance(reason, Unauthenticated)))
             last.message += f"; gave up after {self.timeout:g} s" + "".join(f"; {other.address}: {other.message}" for other in others)
             raise last from None

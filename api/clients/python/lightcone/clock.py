@@ -8,7 +8,7 @@ now = functools.partial(time.clock_gettime, time.CLOCK_MONOTONIC) if hasattr(tim
 
 
 def is_mocked() -> bool:
-    """Tells whether the event loop's timers follow a mocked clock."""
+    """Returns whether the event loop's timers follow a mocked clock."""
     return not isinstance(time.monotonic, types.BuiltinFunctionType)
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tells whether this thread is collecting garbage. Finalizers run on any thread, including those that send and receive for others."""
+"""Returns whether this thread is collecting garbage. Finalizers run on any thread, including those that send and receive for others."""
 import collections
 import functools
 import gc

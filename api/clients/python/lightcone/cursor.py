@@ -42,7 +42,7 @@ class Resumable(abc.ABC):
             stream, slow_at = self._stream, clock.now() + _SLOW_RESPONSE
             try:
                 if stream is not None:
-                    return await stream.receive(self._call.patience() + self._heartbeat, 0 if self._heartbeat else self._call.limit())
+                    return await stream.receive(self._call.attempt_timeout() + self._heartbeat, 0 if self._heartbeat else self._call.limit())
                 self._stream = await self._call.open(self._method, self._resume)
             except LightconeError as error:
                 self._disconnect()

@@ -50,7 +50,7 @@ def _has_shut_down() -> bool:
 
 
 def has_busy_threads() -> bool:
-    """Tells whether one of gRPC's threads is running or waiting for a CPU. Until it first runs, a thread has the name of its creator."""
+    """Returns whether one of gRPC's threads is running or waiting for a CPU. Until it first runs, a thread has the name of its creator."""
     python_threads = {threading.get_native_id(), *(thread.native_id for thread in threading.enumerate())}
     with contextlib.suppress(OSError):
         for task in pathlib.Path("/proc/self/task").iterdir():

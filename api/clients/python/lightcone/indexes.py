@@ -54,11 +54,11 @@ def parse_document(value: bytes | None) -> dict[str, Any] | None:
 
 
 class _Inexact(ValueError):
-    """The index could not tell this number from its neighbors."""
+    """The index could not distinguish this number from its neighbors."""
 
 
 def _element(kind: str, value: object) -> object:
-    """Converts by the declared type, because JSON does not tell 1 from 1.0. Raises ValueError for another type."""
+    """Converts by the declared type, because JSON does not distinguish 1 from 1.0. Raises ValueError for another type."""
     if value is None or isinstance(value, {"string": str, "boolean": bool}.get(kind, ())):
         return value
     if kind == "time" and isinstance(text := value.isoformat() if isinstance(value, datetime.datetime) else value, str) and _TIME.fullmatch(text):
@@ -136,7 +136,7 @@ class Index:
             return None
 
     def match(self, key: bytes, primary: bytes, value: bytes | None) -> dict[str, Any] | None:
-        """Returns the document of an entry, or None if a raw write has changed or deleted it. Raises InvalidArgument if it cannot tell."""
+        """Returns the document of an entry, or None if a raw write has changed or deleted it. Raises InvalidArgument if that cannot be determined."""
         try:
             document = json_values.decode(value)
         except InvalidArgument as error:

@@ -36,7 +36,7 @@ def unknown(call: Call, txn_id: bytes, key: bytes, cause: LightconeError) -> Unk
 
 
 async def settle(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
-    """Returns the outcome of a transaction. One that has none is aborted for good, whatever is still on its way."""
+    """Returns the outcome of a transaction. One that has none is aborted permanently, even if a request is still in flight."""
     request = pb.TxnStatusRequest(keyspace=call.keyspace, txn_id=txn_id, key=key, settle=True)
     while True:
         try:

@@ -25,8 +25,8 @@ class Missing:
         raise TypeError(f"the key could not be read; check `isinstance(row, lightcone.Missing)` first ({self.message})")
 
 
-def _missing(told: pb.MissingRange) -> Missing:
-    return Missing(told.start, told.end, told.shard, told.status, told.message)
+def _missing(message: pb.MissingRange) -> Missing:
+    return Missing(message.start, message.end, message.shard, message.status, message.message)
 
 
 def partial_fields(call: Call, shard_timeout: Duration) -> dict[str, Any]:
@@ -36,7 +36,7 @@ def partial_fields(call: Call, shard_timeout: Duration) -> dict[str, Any]:
 
 
 def partial_rows(keys: list[bytes], response: pb.ReadResponse) -> list[Row | Missing | None]:
-    ranges = [_missing(told) for told in response.missing]
+    ranges = [_missing(message) for message in response.missing]
     return [next(it for it in ranges if it.start <= key < it.end) if row.missing else row_of(key, row) if row.found else None
             for key, row in zip(keys, response.rows)]
 

@@ -187,9 +187,9 @@ class Solo(_Pipe):
         elif event.tag == "headers":
             self._on_headers(event.batch_operations[0].initial_metadata())
         elif event.tag == "status":
-            told = event.batch_operations[1]
-            code = _CODES.get(told.code(), grpc.StatusCode.UNKNOWN)
-            self._status = FINISHED if code == FINISHED.code else Status(code, told.details() or "", told.trailing_metadata())
+            status = event.batch_operations[1]
+            code = _CODES.get(status.code(), grpc.StatusCode.UNKNOWN)
+            self._status = FINISHED if code == FINISHED.code else Status(code, status.details() or "", status.trailing_metadata())
         if self._status is not None and "read" not in self._due:
             self._end(self._status)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds out why a connection has failed, with short ones of its own: gRPC does not tell. They carry no call and no token."""
+"""Diagnoses a failed connection with short test connections, since gRPC gives no cause. They carry no call and no token."""
 import contextlib
 import socket
 import ssl
@@ -8,18 +8,18 @@ from typing import NamedTuple
 from . import clock
 from .credentials import HOST, Files
 
-_HINT_PATIENCE = 1.0  # Seconds that a client without TLS spends on a node that may be dead.
+_HINT_TIMEOUT = 1.0  # Seconds that a client without TLS waits for a node that may be dead.
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])  # with an empty SETTINGS frame
 _SETTINGS = bytes([4, 0, 0, 0, 0, 0])  # the head of that frame, after its length
 
 
 class Finding(NamedTuple):
     cause: str = ""  # empty: TLS is not at fault
-    is_plain: bool = False  # the node speaks HTTP/2 without TLS
+    is_plain: bool = False  # the node uses HTTP/2 without TLS
 
 
 def _is_greeted(address: str, context: ssl.SSLContext | None, deadline: float) -> bool:
-    """Tells whether the node begins HTTP/2. With TLS 1.3 only this shows that it has accepted the client."""
+    """Returns whether the node begins HTTP/2. With TLS 1.3 only this shows that it has accepted the client."""
     def left() -> float:
         return max(0.001, deadline - clock.now())
     host, _, port = address.rpartition(":")
@@ -45,7 +45,7 @@ def examine(address: str, files: Files | None, timeout: float) -> Finding:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         context.set_alpn_protocols(["h2"])
-        if _is_greeted(address, context, min(deadline, clock.now() + _HINT_PATIENCE)):
+        if _is_greeted(address, context, min(deadline, clock.now() + _HINT_TIMEOUT)):
             return Finding("the node requires TLS: specify a certificate directory with ?tls=DIR or LIGHTCONE_CERTS")
         return Finding()
     try:

@@ -22,18 +22,18 @@ class Row(_Pair):
     others: tuple[Other, ...] = ()  # concurrent values in an active-active keyspace, newest first
 
 
-def row_of(key: bytes, told: pb.ReadRow | pb.ScanRow) -> Row:
-    row = tuple.__new__(Row, (key, told.value))  # faster than the generated constructor
-    row.version = told.version
-    if told.expires_at:
-        row.expires_at = told.expires_at
-    if told.others:
-        row.others = others_of(told.others)
+def row_of(key: bytes, message: pb.ReadRow | pb.ScanRow) -> Row:
+    row = tuple.__new__(Row, (key, message.value))  # faster than the generated constructor
+    row.version = message.version
+    if message.expires_at:
+        row.expires_at = message.expires_at
+    if message.others:
+        row.others = others_of(message.others)
     return row
 
 
-def rows_of(keys: Iterable[bytes], told: Iterable[pb.ReadRow]) -> list[Row | None]:
-    return [row_of(key, row) if row.found else None for key, row in zip(keys, told)]
+def rows_of(keys: Iterable[bytes], message: Iterable[pb.ReadRow]) -> list[Row | None]:
+    return [row_of(key, row) if row.found else None for key, row in zip(keys, message)]
 
 
 def elements(value: bytes | None) -> list[bytes]:

@@ -20,7 +20,7 @@ Metadata = tuple[tuple[str, str], ...]
 Headers = Iterable[tuple[str, str]] | None  # of a response
 OnHeaders = Callable[[Headers], None]
 Decoder = Callable[[bytes], Any]
-Patience = Callable[[], float]  # returns the seconds left to wait, which can grow
+TimeLeft = Callable[[], float]  # returns the seconds left to wait, which can grow
 
 HEALTH_CHECK = "/grpc.health.v1.Health/Check"
 NOT_SERVING = b"\x08\x02"  # its response
@@ -88,7 +88,7 @@ class Stream(Protocol):
     def send(self, request: bytes | None) -> None:
         """Queues a request. None half-closes the stream."""
 
-    async def receive(self, patience: Patience) -> Any:
+    async def receive(self, time_left: TimeLeft) -> Any:
         """Returns the next response, or None at the end. A timeout cancels the stream and raises ReadTimeout."""
 
     def cancel(self) -> None: ...
@@ -109,8 +109,8 @@ class Channel(Protocol):
     hands_off: bool  # a shared pipe involves other threads, so it is slower than a unary call unless many callers use it
     has_solo_pipes: bool
 
-    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata, patience: Patience | None) -> Any:
-        """Raises ReadTimeout if `patience` runs out before the timeout."""
+    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata, time_left: TimeLeft | None) -> Any:
+        """Raises ReadTimeout if `time_left` runs out before the timeout."""
 
     def stream(self, path: str, request: bytes | None, decode: Decoder, timeout: float | None, metadata: Metadata) -> Stream:
         """Opens a server stream or, without a request, a bidirectional one."""

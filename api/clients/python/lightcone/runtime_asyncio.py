@@ -19,7 +19,7 @@ import grpc.aio
 from . import clock, fork
 from .errors import FailedPrecondition
 from .pipe import CLOSED, FINISHED, PATH, Listener, Status, Ticket, status_of, take_message
-from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, OnHeaders, Patience, ReadTimeout, T
+from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, OnHeaders, TimeLeft, ReadTimeout, T
 from .values import check_callable
 
 _EXIT_WAIT = 1.0  # seconds for background tasks to notice that the database is closed
@@ -102,9 +102,9 @@ async def _wait(future: asyncio.Future[Any], timeout: float) -> None:
         timer.cancel()
 
 
-async def _outlasts(task: asyncio.Future[Any], patience: Patience) -> bool:
-    await _wait(task, patience())
-    while not task.done() and (left := patience()) > 0:
+async def _outlasts(task: asyncio.Future[Any], time_left: TimeLeft) -> bool:
+    await _wait(task, time_left())
+    while not task.done() and (left := time_left()) > 0:
         await _wait(task, left)
     return not task.done()
 
@@ -144,17 +144,17 @@ class _Stream:
         self._loop = asyncio.get_running_loop()
         self._responses = _responses(call, on_headers)
         self._read: asyncio.Future[Any] | None = None
-        self._patience: Patience = float
+        self._time_left: TimeLeft = float
 
     def send(self, request: bytes | None) -> None:
         with contextlib.suppress(RuntimeError):  # The loop is closed.
             self._loop.call_soon_threadsafe(self._requests.put_nowait, request)  # One path for all threads preserves the order.
 
-    async def receive(self, patience: Patience) -> Any:
+    async def receive(self, time_left: TimeLeft) -> Any:
         if self._read is None:
-            self._read, self._patience = _isolate(anext(self._responses, None)), patience
+            self._read, self._time_left = _isolate(anext(self._responses, None)), time_left
         read = self._read
-        is_late = await _outlasts(read, self._patience)
+        is_late = await _outlasts(read, self._time_left)
         self._read = None
         if is_late:
             self.cancel()
@@ -309,13 +309,13 @@ class _Channel:
         call.add_done_callback(self._calls.discard)
         return call
 
-    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata, patience: Patience | None) -> Any:
+    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata, time_left: TimeLeft | None) -> Any:
         call = self._start(self._channel.unary_unary, path, request, decode, timeout=clock.for_grpc(timeout), metadata=metadata)
         task = _isolate(_response(call, self._on_headers))
         try:
-            if patience is None:
+            if time_left is None:
                 await asyncio.wait([task])
-            elif await _outlasts(task, patience):
+            elif await _outlasts(task, time_left):
                 raise ReadTimeout
         except (asyncio.CancelledError, ReadTimeout):
             call.cancel()

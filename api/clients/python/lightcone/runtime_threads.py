@@ -18,7 +18,7 @@ import grpc.experimental.gevent
 
 from . import clock, fork, pipe_threads
 from .pipe import Listener, Pipe
-from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, OnHeaders, Patience, ReadTimeout, T
+from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, OnHeaders, TimeLeft, ReadTimeout, T
 from .values import check_callable
 
 _GEVENT_POLL = 5.0  # seconds
@@ -95,7 +95,7 @@ class _Watchdog:
 
     def arm(self, stream: "_Stream") -> None:
         with self._condition:
-            deadline = self._deadlines[stream] = clock.now() + stream.patience()
+            deadline = self._deadlines[stream] = clock.now() + stream.time_left()
             if self._wake_at is None:
                 if not sys.is_finalizing():
                     threading.Thread(target=self._run, name="lightcone-watchdog", daemon=True).start()
@@ -116,7 +116,7 @@ class _Watchdog:
         for stream, deadline in list(self._deadlines.items()):
             if deadline > clock.now():
                 continue
-            if (left := stream.patience()) > 0:
+            if (left := stream.time_left()) > 0:
                 self._deadlines[stream] = clock.now() + left
             else:
                 del self._deadlines[stream]
@@ -136,14 +136,14 @@ class _Stream:
     def __init__(self, call: Any, requests: queue.SimpleQueue[bytes | None], watchdog: _Watchdog, on_headers: OnHeaders) -> None:
         self.has_timed_out = False
         self._on_headers: OnHeaders | None = on_headers
-        self.patience: Patience = float
+        self.time_left: TimeLeft = float
         self._call, self._requests, self._watchdog = fork.protect(call), requests, watchdog
 
     def send(self, request: bytes | None) -> None:
         self._requests.put(request)
 
-    async def receive(self, patience: Patience) -> Any:
-        self.patience = patience
+    async def receive(self, time_left: TimeLeft) -> Any:
+        self.time_left = time_left
         self._watchdog.arm(self)
         try:
             response = next(self._call, None)
@@ -191,10 +191,10 @@ class _Channel:
         self._channel, self._watchdog = fork.protect(channel), _Watchdog()
         self._methods: dict[str, Any] = {}
 
-    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata, patience: Patience | None) -> Any:
+    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata, time_left: TimeLeft | None) -> Any:
         if path not in self._methods:
             self._methods[path] = self._channel.unary_unary(path, response_deserializer=decode)
-        if patience is None or sys.is_finalizing():  # A future needs a thread.
+        if time_left is None or sys.is_finalizing():  # A future needs a thread.
             response, call = self._methods[path].with_call(request, timeout=clock.for_grpc(timeout), metadata=metadata)
             self._on_headers(call.initial_metadata())
             return response
@@ -205,7 +205,7 @@ class _Channel:
             pending.acquire()
             future.add_done_callback(lambda _: pending.release())
             is_main = threading.current_thread() is threading.main_thread()  # Not every interrupt ends a wait.
-            while (left := patience()) > 0:
+            while (left := time_left()) > 0:
                 if pending.acquire(timeout=min(left, 0.1) if is_main else left):
                     response = future.result()
                     self._on_headers(future.initial_metadata())

@@ -240,7 +240,7 @@ class Subscription:
                                                                    room=1 if self._is_leaving else self._room, heartbeat_ms=_HEARTBEAT_MS)))
                     self._stream = stream
                     self._flush()
-                while (response := await stream.receive(call.patience() + HEARTBEAT)) is not None:
+                while (response := await stream.receive(call.attempt_timeout() + HEARTBEAT)) is not None:
                     self._on_response(response)
                     call.renew()
             finally:

@@ -68,7 +68,7 @@ def new_txn_id() -> bytes:
 
 
 def is_late_retry(txn_id: bytes) -> bool:
-    """Tells whether the ID was generated over a day ago, so that its commit may only be settled."""
+    """Returns whether the ID was generated over a day ago, so that its commit may only be settled."""
     return txn_id[6:8] == _GENERATED and int.from_bytes(txn_id[:6], "big") / 1000 + 86400 < time.time()
 
 

@@ -14,7 +14,7 @@ from .batch import Batch
 from .errors import Cancelled, DeadlineExceeded, FailedPrecondition, InvalidArgument, NotSupported, ResourceExhausted, Unavailable, from_detail
 from .nodes import Link, Nodes
 from .page import Page
-from .runtime import HEALTH_CHECK, Metadata, Patience, ReadTimeout
+from .runtime import HEALTH_CHECK, Metadata, TimeLeft, ReadTimeout
 from .runtime import Stream as RawStream
 from .throttle import SMALL_MAX, Slot
 
@@ -54,12 +54,12 @@ def _translate(nodes: Nodes, link: Link, method: str, error: Exception) -> Excep
         code, details = error.code(), error.details()
         for name, value in error.trailing_metadata() or ():
             if name == "lightcone-error-bin":
-                told = from_detail(pb.ErrorDetail.FromString(value), link.address)
-                if told.reason == "WRONG_CLUSTER":
+                reported = from_detail(pb.ErrorDetail.FromString(value), link.address)
+                if reported.reason == "WRONG_CLUSTER":
                     nodes.cluster.foreign.add(link.address)
-                if (is_admin(method) or method == "Amend") and told._action == pb.ACTION_GIVE_UP:
-                    told._action = type(told)._action  # A node cannot know that this package repeats only idempotent changes.
-                return told
+                if (is_admin(method) or method == "Amend") and reported._action == pb.ACTION_GIVE_UP:
+                    reported._action = type(reported)._action  # A node cannot know that this package repeats only idempotent changes.
+                return reported
     if nodes.closed.is_set():
         return Cancelled("the database is closed")
     if link.abandoned:
@@ -76,7 +76,7 @@ def _translate(nodes: Nodes, link: Link, method: str, error: Exception) -> Excep
     return Unavailable(f"the node cannot be reached: {details}", address=link.address)
 
 
-def _patience(link: Link, silence: Callable[[], float], limit: float, deadline: float = math.inf) -> Patience:
+def _time_left(link: Link, silence: Callable[[], float], limit: float, deadline: float = math.inf) -> TimeLeft:
     """Runs out after `silence` seconds in which no request gets a response, or after `limit` seconds in all.
 
     Both start over while a large response is arriving. The deadline is fixed.
@@ -92,9 +92,9 @@ def _patience(link: Link, silence: Callable[[], float], limit: float, deadline: 
 async def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: float, metadata: Metadata = (),
                 silence: Callable[[], float] | None = None, limit: float = math.inf) -> Any:
     path, decode = _METHODS[method]
-    began, patience = clock.now(), _patience(link, silence, limit) if silence else None
+    began, time_left = clock.now(), _time_left(link, silence, limit) if silence else None
     try:
-        answer = await link.channel.unary(path, request, decode, timeout, metadata + link.metadata + nodes.cluster.metadata, patience)
+        answer = await link.channel.unary(path, request, decode, timeout, metadata + link.metadata + nodes.cluster.metadata, time_left)
     except _FAILURES as error:
         raise _translate(nodes, link, method, error) from None
     finally:
@@ -104,9 +104,9 @@ async def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: 
 
 async def item(nodes: Nodes, batch: Batch, method: str, request: bytes, timeout: float, silence: Callable[[], float],
                bounds: tuple[float, float], deadline: float) -> Any:
-    """Like `unary`, on a Batch stream. `timeout` is for the node. The client's patience lies within the bounds."""
+    """Like `unary`, on a Batch stream. `timeout` is for the node. The client's own timeout lies within the bounds."""
     link, began, (name, field) = batch.link, clock.now(), batched.UNARY[method]
-    sent = batch.expect(_patience(link, silence, bounds[1], deadline), bounds[0])
+    sent = batch.expect(_time_left(link, silence, bounds[1], deadline), bounds[0])
     try:
         # The margin lets the node's verdict arrive in time.
         batch.send(sent.tag, field, request, math.ceil(1000 * timeout - 500 if timeout > 5 else 900 * timeout))
@@ -179,10 +179,10 @@ class Stream:
         """Returns a transaction's next response if it arrived with the previous one."""
         return self._call.responses.popleft() if isinstance(self._call, batched.Steps) and self._call.responses else None
 
-    async def receive(self, patience: float, limit: float = 0) -> Any:
+    async def receive(self, silence: float, limit: float = 0) -> Any:
         """Returns the next message, or None if the stream ends after a half-close.
 
-        Waits for `patience` seconds, or for up to `limit` while other requests on the link get responses.
+        Waits for `silence` seconds, or for up to `limit` while other requests on the link get responses.
         """
         self._nodes.runtime.check()
         slot, self.slot, message = self.slot, None, None
@@ -191,7 +191,7 @@ class Stream:
             slot.throttle.try_enter(slot, skips_queue=True)
         deadline = clock.now() + limit if self._method == "Scan" and self.link.meter.watches else self._deadline
         try:
-            message = await self._call.receive(_patience(self.link, lambda: patience, max(patience, limit), deadline))
+            message = await self._call.receive(_time_left(self.link, lambda: silence, max(silence, limit), deadline))
         except _FAILURES as error:
             failure = _translate(self._nodes, self.link, self._method, error)
             if self.sent > _PROXY_LIMIT and isinstance(failure, Unavailable) and "RST_STREAM" in failure.message:

@@ -226,7 +226,7 @@ func TestALockIsGivenUpIfItsFirstRenewalIsLost(t *testing.T) {
 	equal(t, strings.Contains(err.Error(), "commit"), false)
 }
 
-// Regression: the traffic of other calls kept an attempt waiting for 20 times its patience.
+// Regression: the traffic of other calls kept an attempt waiting for 20 times its timeout.
 func TestAStuckCallTimesOutOnABusyConnection(t *testing.T) {
 	t.Setenv("LIGHTCONE_BATCH", "never")
 	fresh(t)
