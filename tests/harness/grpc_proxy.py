@@ -10,6 +10,7 @@ import grpc
 
 SIZES = [("grpc.max_receive_message_length", 20 << 20)]
 Self = TypeVar("Self")
+ASK_FOR_EPOCH = [("lightcone-epoch", "0" * 16)]  # A client that gets none with Hello makes an extra call, for the node's release.
 
 
 class Proxy(grpc.GenericRpcHandler):
@@ -44,8 +45,11 @@ class Proxy(grpc.GenericRpcHandler):
                 for message in requests:
                     self.on_request(path.rpartition("/")[2], message)
                     yield message
-        call = self.node.stream_stream(path)(forwarded(), timeout=min(context.time_remaining(), 600))
+        is_greeting = path.endswith("/Hello")
+        call = self.node.stream_stream(path)(forwarded(), timeout=min(context.time_remaining(), 600), metadata=ASK_FOR_EPOCH if is_greeting else ())
         context.add_callback(call.cancel)
+        if is_greeting:
+            context.send_initial_metadata(call.initial_metadata() or ())
         with forwarding_errors(context):
             yield from call
 

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 import grpc
 
-from grpc_proxy import Proxy, forwarding_errors
+from grpc_proxy import ASK_FOR_EPOCH, Proxy, forwarding_errors
 from stubs import pb
 
 Forward = Callable[[], bytes]  # Sends the request to the node and returns its answer. Of a stream of answers: returns the next one.
@@ -45,8 +45,7 @@ class Relay(Proxy):
             lambda request, context: self._step(name, lambda: self.node.unary_unary(path)(request, timeout=60), context))
 
     def _hello(self, path: str, context: Any) -> bytes:
-        """Passes on the node's epoch, without which the client would ask for its release."""
-        response, call = self.node.unary_unary(path).with_call(b"", timeout=60, metadata=[("lightcone-epoch", "0" * 16)])
+        response, call = self.node.unary_unary(path).with_call(b"", timeout=60, metadata=ASK_FOR_EPOCH)
         context.send_initial_metadata(call.initial_metadata())
         return bytes(response)
 
