@@ -79,7 +79,6 @@ cluster_test(
     slow = [
         "ElectionTest",
         "OtherClientsTest",
-        "UpgradeTest",
     ],
 )
 

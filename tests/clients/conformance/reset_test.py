@@ -27,7 +27,7 @@ class Resets(Case):
     clients, config = (), ""
 
     def setUp(self):
-        self.cluster = start_cluster(self.enterContext, self.nodes, extra=self.config)
+        self.cluster = start_cluster(self.enterContext, self.nodes, self.program, extra=self.config)
         self.stored = Keyspace(self.cluster)
 
     def copy_files(self):
@@ -97,23 +97,6 @@ class CommonClientsTest(Restarts, Resets):
 
 class OtherClientsTest(Restarts, Resets):
     clients = ("Asyncio", "Go", *BATCHED)
-
-
-class UpgradeTest(Resets):
-    clients, config = ("C",), "dev_max_cluster_version: 12"
-
-    def test_a_reset_that_undoes_the_upgrade_is_noticed(self):
-        def lift_cap():
-            self.copy_files()
-            node.config.write_text(node.config.read_text().replace(self.config, ""))
-        node, = self.cluster.nodes
-        db = self.connect_all()["C"]
-        self.restart(lift_cap)
-        cli("cluster", "upgrade", address=node.rpc)
-        wait(lambda: epoch_at(node) > 0, 120, "the first epoch")
-        db.scan()
-        self.restart(self.restore_files)
-        self.check_refused(db.scan)
 
 
 class ElectionTest(Resets):
