@@ -198,8 +198,8 @@ bool s3_pool_is_done(struct s3_pool *self, const struct s3_transfer *transfer);
 void s3_pool_wait(struct s3_pool *self, const struct s3_transfer *transfer);
 
 // --- A lease in an S3 object, which turns away a second writer of a folder.
-// Invariants: the lease is advisory. A paused holder may write after it has lost the lease, and
-//             releases before 0.4 take none, so no data may depend on it.
+// Invariants: the lease is advisory. A paused holder may write after it has lost the lease, so
+//             no data may depend on it.
 // Ownership:  a lock borrows its config.
 // Thread:     one caller; a thread of the lock renews the lease.
 // See:        docs/how-to/backup.md "Locks"

@@ -19,7 +19,7 @@ static enum cli_exit compare_live(struct cli *cli, const struct backup_manifest 
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
 }
 
-// Below cluster version 11 every backup is inexact. An earlier exact one rules that cause out.
+// Old clusters made only inexact backups. An earlier exact one rules that cause out.
 static bool has_lost_pin(const struct backup_inventory *inventory,
                          const struct backup_manifest *backup) {
     for (size_t i = 0; i < inventory->count && backup->records.inexact; i++) {

@@ -156,10 +156,6 @@ static enum status add_changes(struct follower *self, struct lc_watch *watch, st
         if (can_seal(self)) { (void)!seal(self, self->writer.source, &(struct err){0}); }
         return st;
     }
-    if (changes.resolved > self->resolved && !lc_watch_has_expirations(watch)) {
-        return err_set(err, STATUS_NOT_SUPPORTED,
-                       "a ledger requires cluster version 11: run `lightcone cluster upgrade`");
-    }
     for (uint32_t i = 0; i < changes.count && st == STATUS_OK; i++) {
         const struct lc_change *it = &changes.items[i];
         const struct ledger_entry entry = {it->row.found ? LEDGER_PUT : LEDGER_DELETE,

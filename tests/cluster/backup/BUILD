@@ -40,7 +40,8 @@ cluster_suite(
             "RepeatedRestoreTest",
             "SharedDirectoryTest",
             "UnobservedTest",
-            "Version11Test",
+            "UndoneCatalogTest",
+            "UnstampedNamesTest",
         ],
         "backup_follow_test": [
             "ChainTest",

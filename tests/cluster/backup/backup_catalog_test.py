@@ -14,6 +14,7 @@ import unittest
 import grpc
 import lightcone
 from active_case import place
+from backup_files import edited
 from cluster import LIGHTCONE, Cluster, cli, free_ports, put, wait
 from grpc_proxy import Breakpoint
 from scrape import series
@@ -57,10 +58,8 @@ class Follower:
 
 
 class CatalogCase(unittest.TestCase):
-    CONFIG = ""
-
     def setUp(self):
-        self.cluster = self.enterContext(Cluster(1, extra=self.CONFIG, http=True)).found()
+        self.cluster = self.enterContext(Cluster(1, http=True)).found()
         self.node = self.cluster.nodes[0]
         self.saved = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
@@ -935,8 +934,16 @@ class GrantsTest(CatalogCase):
         self.assertRaisesRegex(grpc.RpcError, "PERMISSION_DENIED", ask, "Data/Watch", pb.WatchRequest(keyspace_id=ungranted, allow_deleted=True))
 
 
-class Version11Test(CatalogCase):
-    CONFIG = "dev_max_cluster_version: 11"
+class UnstampedNamesTest(CatalogCase):
+    def remove_stamps(self):
+        """Rewrites the saved names as a cluster of release 0.3 gave them: with a version in place of their times."""
+        for file in self.saved.glob("catalog.*/names-*"):
+            with edited(file) as snapshot:
+                snapshot["unstamped"] = True
+                for keyspace in snapshot["keyspaces"]:
+                    keyspace.pop("previous", None)
+                    del keyspace["since"]
+                    keyspace["version"] = snapshot["version"]
 
     # Regression: any change may be a rename here, so a restore that named no keyspace was refused too.
     def test_the_only_saved_keyspace_needs_no_name(self):
@@ -946,11 +953,30 @@ class Version11Test(CatalogCase):
         self.cli("keyspace", "alter", "shop", "--retention", "5h")
         self.create("other")
         Follower(self, "shop").saves("shop", self.write("shop", "after")).stop()
+        self.remove_stamps()
         self.assertIn("cannot tell which keyspace", self.refusal("shop", unobserved))
         self.assertIn("may have been renamed", self.cli("backup", "restore", self.saved, "--until", unobserved, "--into", "past").stderr)
         self.assertEqual(self.cli("kv", "get", "past", "k").stdout.strip(), "before")
 
-    def test_a_follower_outlives_a_reset_without_epochs(self):
+    def test_a_rename_without_a_time_is_refused(self):
+        self.create("shop", "v2")
+        Follower(self, "--all").saves("shop").saves("v2").stop()
+        unobserved = self.write("shop", "before")
+        self.rename("shop", "old")
+        self.rename("v2", "shop")
+        follower = Follower(self, "--all").saves("shop").saves("old")
+        after = self.write("shop", "after")
+        follower.stop()
+        self.remove_stamps()
+        value, warnings = self.restore("shop", after)
+        self.assertEqual((value, "renamed" in warnings), ("after", False))
+        self.assertIn("cannot tell which keyspace", self.refusal("shop", unobserved))
+        self.assertEqual(len(self.ask("backup", "stop", "--all")["stopped"]), 2)
+        self.assertEqual(self.ask("pin", "list", "shop")["pins"], [])
+
+
+class UndoneCatalogTest(CatalogCase):
+    def test_a_follower_outlives_a_reset_to_a_lower_catalog_version(self):
         def restart(source, target):
             self.node.kill()
             subprocess.run(["sh", "-c", 'rm -rf "$1" && cp -a --sparse=always "$0" "$1"', source, target], check=True)
@@ -968,31 +994,6 @@ class Version11Test(CatalogCase):
         follower.saves("b").saves("a", self.write("b", "new")).stop()
         self.assertEqual(self.restore_all("latest")[0], {"a": "a", "b": "new"})
         self.assertNotIn("undone", self.cli("grant", "list", node=self.target).stdout)
-
-    def test_a_rename_without_a_time_is_refused(self):
-        self.create("shop", "v2")
-        Follower(self, "--all").saves("shop").saves("v2").stop()
-        unobserved = self.write("shop", "before")
-        self.rename("shop", "old")
-        self.rename("v2", "shop")
-        follower = Follower(self, "--all").saves("shop").saves("old")
-        after = self.write("shop", "after")
-        follower.stop()
-        value, warnings = self.restore("shop", after)
-        self.assertEqual((value, "renamed" in warnings), ("after", False))
-        self.assertIn("cannot tell which keyspace", self.refusal("shop", unobserved))
-        self.assertIn("cluster version 12", self.cli("backup", "create", "--all", "--alert-after", "1d", "--to", self.saved, code=1).stderr)
-        self.assertEqual(len(self.ask("backup", "stop", "--all")["stopped"]), 2)
-        self.assertEqual(self.ask("pin", "list", "shop")["pins"], [])
-
-    def test_a_followed_keyspace_is_swapped_in_only_after_its_backup_has_stopped(self):
-        self.create("shop", "v2")
-        Follower(self, "v2").saves("v2").stop()
-        self.assertIn("`backup stop`", self.cli("keyspace", "alter", "v2", "--name", "shop", "--replace", code=1).stderr)
-        self.cli("backup", "stop", "v2")
-        Follower(self, "shop").saves("shop").stop()
-        self.assertIn("alert may be off", self.cli("keyspace", "alter", "v2", "--name", "shop", "--replace").stderr)
-        self.assertEqual([it["kind"] for it in self.ask("backup", "status")["backups"]], ["none"])
 
 
 class ExpiryTest(CatalogCase):

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 import grpc
 import lightcone
 from active_case import ActiveCase, place
+from backup_files import edited, remove_home_state
 from cluster import LIGHTCONE, Cluster, Node, cli, wait
 from grpc_proxy import Breakpoint
 from stubs import pb, rpc
@@ -23,22 +24,10 @@ def sell(db: lightcone.Database) -> int:
     return db.commit(lightcone.add("seats", -1, min=0), lightcone.put("k", "v"), lightcone.emit("mails", "k", "us"), txn_id=SALE)
 
 
-def crc32c(data: bytes) -> int:
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
-    return crc ^ 0xFFFFFFFF
-
-
 @contextlib.contextmanager
 def definition_in(file: pathlib.Path) -> Iterator[dict]:
-    manifest = json.loads(file.read_text())
-    yield manifest["definition"]
-    del manifest["crc32c"]
-    manifest["crc32c"] = crc32c(json.dumps(manifest, separators=(",", ":"), sort_keys=True).encode())
-    file.write_text(json.dumps(manifest))
+    with edited(file) as manifest:
+        yield manifest["definition"]
 
 
 def saved(follower: subprocess.Popen[str], timestamp: int) -> None:
@@ -674,13 +663,7 @@ class ClusterTest(RestoreCase):
 
 
 class OlderBackupTest(RestoreCase):
-    """Release 0.3 ran at cluster version 11, and its manifests said nothing about homes."""
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.cluster = Cluster(len(cls.REGIONS), extra="dev_max_cluster_version: 11")
-        cls.nodes = place(cls.cluster, cls.REGIONS)
-        cls.enterClassContext(cls.cluster).found(deadline=90)
+    """The backups of release 0.3 say nothing about homes or stocks."""
 
     def test_stocks_are_named_by_the_operator(self) -> None:
         def rewrite() -> int:
@@ -688,15 +671,7 @@ class OlderBackupTest(RestoreCase):
         rewritten_at = rewrite()
         self.cli("backup", "create", "--all", "--to", self.folder)
         for file in self.folder.glob("*/MANIFEST"):
-            with definition_in(file) as definition:
-                del definition["home"], definition["positions"]
-        self.assertIn("requires cluster version 12", self.cli("backup", "restore", self.folder, "--all", "--replace", code=1))
-        for node in self.cluster.nodes:
-            node.stop()
-            node.config.write_text(node.config.read_text().replace("dev_max_cluster_version: 11", ""))
-            node.start()
-        wait(lambda: cli("cluster", "upgrade", address=self.nodes["eu"].rpc, check=False).returncode == 0, 90)
-        wait(lambda: "unreachable" not in self.cli("keyspace", "list", "--lag"), 90)
+            remove_home_state(file)
         self.erase()
         self.assertRegex(self.cli("backup", "restore", self.folder, "--all"), "2 became plain counters.*--stocks PREFIX")
         # Regression: equal sales in two homes were lost without a word.

@@ -4,7 +4,6 @@
 #include "api/tools/backup/create/backup_create.h"
 #include "api/tools/backup/format/backup_format.h"
 #include "api/tools/backup/live/backup_live.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/shard/shard.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_retain.h"
@@ -91,11 +90,6 @@ static bool is_named(const struct cli *cli, const struct session *session, uint3
 enum status backup_alert_expect(struct cli *cli, const struct session *session, struct err *err) {
     ARENA_SCOPE;
     if (!args_has(&cli->args, "alert-after")) { return STATUS_OK; }
-    if (!backup_has_version(session, CLUSTER_VERSION_BACKUP_ALERT)) {
-        return err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "--alert-after requires cluster version 12: run `lightcone cluster upgrade`");
-    }
     Lightcone__V1__KeyspaceListResponse *list =
         CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY);
     if (list == NULL) { return err->status; }
@@ -163,7 +157,7 @@ static bool is_follower_pin(const Lightcone__V1__Pin *pin) {
            slice_has_prefix(slice_from_string(pin->owner), SLICE_LITERAL(SHARD_FOLLOW_PIN_OWNER));
 }
 
-// Below cluster version 12, a continuous backup has only its pin.
+// A continuous backup that has no status slot has only its pin.
 json_t *backup_alert_list(const struct session *session, struct err *err) {
     ARENA_SCOPE;
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;

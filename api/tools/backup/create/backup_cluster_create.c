@@ -7,7 +7,6 @@
 #include "api/tools/backup/create/backup_create.h"
 #include "api/tools/backup/format/backup_format.h"
 #include "api/tools/backup/live/backup_live.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/shard/shard_keyspace.h"
 
@@ -180,11 +179,7 @@ static enum status read_catalog(struct saving *self) {
     if (backup_ledgers_read(session, self->cluster, &cause) != STATUS_OK) {
         cli_warn(self->cli, "warning: %s", cause.message);
     }
-    if (backup_has_version(session, CLUSTER_VERSION_TOKEN_RESTORE)) {
-        return backup_tokens_read(session, json_object_get(self->cluster, "tokens"), &self->err);
-    }
-    cli_warn(self->cli, "warning: tokens are not saved below cluster version 11");
-    return STATUS_OK;
+    return backup_tokens_read(session, json_object_get(self->cluster, "tokens"), &self->err);
 }
 
 static enum status describe(struct saving *self) {

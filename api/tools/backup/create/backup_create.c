@@ -8,6 +8,7 @@
 #include "api/toolkit/session/home.h"
 #include "api/toolkit/session/retain.h"
 #include "api/tools/backup/format/backup_format.h"
+#include "api/tools/backup/format/backup_legacy.h"
 #include "api/tools/backup/live/backup_live.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
@@ -157,7 +158,7 @@ static enum status discard(struct creating *self, const struct backup_manifest *
 static enum status check_resumable(const struct backup_manifest *backup, struct err *err) {
     return backup->recovered_at > backup->timestamp
                ? err_set(err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RECOVERED)
-               : backup_mode_check(backup, err);
+               : backup_legacy_check_records(backup, err);
 }
 
 // Leaves the backup without an id when there is none that can continue.
@@ -469,13 +470,6 @@ const char *backup_create_hint(enum status failure) {
 
 // --- Record keyspaces. A manifest has the id of its keyspace, and with it the mode.
 
-enum status backup_mode_check(const struct backup_manifest *backup, struct err *err) {
-    const bool is_whole = json_is_true(json_object_get(backup->definition, "whole_records"));
-    if (is_whole || !shard_has_records(backup->keyspace_id)) { return STATUS_OK; }
-    return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "an older CLI saved the keys without their versions and leases");
-}
-
 static enum status take_definition(void *ctx, enum backup_entry kind, const struct backup_row *row,
                                    struct err *err) {
     json_t **definition = ctx;
@@ -497,7 +491,7 @@ enum status backup_check_log_end(const struct backup_log *log, const struct back
     enum status st = last != NULL
                          ? backup_segment_read(log, last, take_definition, &end.definition, err)
                          : STATUS_OK;
-    if (st == STATUS_OK) { st = backup_mode_check(&end, err); }
+    if (st == STATUS_OK) { st = backup_legacy_check_records(&end, err); }
     if (st == STATUS_OK) { *out_epoch = backup_json_number(end.definition, "epoch"); }
     json_decref(end.definition);
     return st;

@@ -59,10 +59,7 @@ const char *backup_create_hint(enum status failure);
 enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *spec,
                                     const char *only);
 
-// Release 0.3 saves only the values of records. FAILED_PRECONDITION: it wrote this backup of a
-// record keyspace, so nothing may be added to it.
-NODISCARD enum status backup_mode_check(const struct backup_manifest *backup, struct err *err);
-// Checks that for the last segment after the base, and returns its epoch, or else that of the base.
+// Applies backup_legacy_check_records to the last segment after the base, and returns its epoch, or else that of the base.
 NODISCARD enum status backup_check_log_end(const struct backup_log *log,
                                            const struct backup_manifest *base, uint64_t *out_epoch,
                                            struct err *err);
@@ -73,7 +70,7 @@ NODISCARD enum status backup_check_log_end(const struct backup_log *log,
 // See:        docs/OPERATIONS.md "JobStalled"; tests/cluster/backup/backup_catalog_test.py
 
 // Reports the progress of a continuous backup. A failure is ignored: the next segment reports
-// again, and below cluster version 12 the pin alone shows the lag.
+// again.
 void backup_alert_follow(const struct session *session, uint64_t pin, uint64_t saved);
 // Ends the alerts that the session's keyspace has inherited from logs in this store. A failure is
 // ignored likewise. *foreign starts as 0, and remembers the alerts of other stores between calls.

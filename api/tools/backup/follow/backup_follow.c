@@ -238,10 +238,10 @@ static bool is_complete(const struct segment *self, struct lc_watch *watch,
 
 static enum status write_segment(struct backup_follow *follow, struct lc_watch *watch,
                                  struct schedule *schedule, struct err *err) {
-    enum status st = backup_home_update_version(follow->session, err);
+    enum status st = STATUS_OK;
     struct segment self = {.follow = follow,
                            .resolved = follow->saved,
-                           .saves_state = backup_home_saves_state(follow->session)};
+                           .saves_state = shard_is_home(follow->session->keyspace)};
     const uint64_t begin_ns = progress_now_ns();
     // The watch gets time to catch up, however long the last segment took to finish.
     if (schedule->due_ns < begin_ns + follow->interval_ns / 2) {

@@ -11,6 +11,7 @@
 #include "api/tools/backup/create/backup_create.h"
 #include "api/tools/backup/follow/backup_follow_internal.h"
 #include "api/tools/backup/format/backup_format.h"
+#include "api/tools/backup/format/backup_legacy.h"
 #include "api/tools/backup/live/backup_live.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/hlc/hlc.h"
@@ -116,7 +117,7 @@ static const struct backup_manifest *find_base(const struct backup_follower *sel
 static enum status probe_chain(const struct backup_inventory *inventory,
                                const struct backup_manifest *it, struct err *err) {
     // An incremental backup supplies what an older CLI left out of its parents.
-    enum status st = it != NULL ? backup_mode_check(it, err) : STATUS_OK;
+    enum status st = it != NULL ? backup_legacy_check_records(it, err) : STATUS_OK;
     for (; it != NULL && st == STATUS_OK; it = backup_inventory_find(inventory, it->parent)) {
         st = backup_folder_probe(it, err);
     }
@@ -403,7 +404,6 @@ static enum status find_start(struct backup_follower *self) {
     struct backup_inventory inventory;
     self->check_ns = progress_now_ns() + self->shared->recorder.check_interval_ns;
     enum status st = open_inventory(self, &inventory, &self->err);
-    if (st == STATUS_OK) { st = backup_home_update_version(&self->session, &self->err); }
     if (st == STATUS_OK) { st = prepare(self, &inventory); }
     backup_inventory_deinit(&inventory);
     return st;

@@ -59,8 +59,7 @@ static enum status start_chain(struct round *self, const struct backup_manifest 
             spec.resume = true;
         }
     }
-    enum status st = backup_home_update_version(&session, err);
-    if (st == STATUS_OK) { st = create_base(self, spec, err); }
+    enum status st = create_base(self, spec, err);
     // The unfinished backup has lost its pin, or a frozen process has its lock.
     if (spec.resume && (st == STATUS_SNAPSHOT_TOO_OLD || st == STATUS_FAILED_PRECONDITION)) {
         spec.resume = false;

@@ -6,8 +6,8 @@
 #include "api/toolkit/session/admin_json.h"
 #include "api/tools/backup/follow/backup_follow_internal.h"
 #include "api/tools/backup/format/backup_format.h"
+#include "api/tools/backup/format/backup_legacy.h"
 #include "api/tools/backup/live/backup_live.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/minmax.h"
 
 #include <string.h>
@@ -22,7 +22,6 @@ void backup_recorder_deinit(struct backup_recorder *self) {
 struct moment {
     uint64_t timestamp;
     uint64_t version;
-    bool has_stamps;
     bool has_leader;  // the node is in contact with the catalog's
 };
 
@@ -57,9 +56,7 @@ static enum status ask_moment(struct backup_recorder *self, struct moment *out, 
         return strcmp(reason, PROTO_REASON_WRONG_CLUSTER) == 0 ? refuse_cluster(self, err)
                                                                : err->status;
     }
-    *out = (struct moment){status->hlc, status->catalog_version,
-                           status->cluster_version >= CLUSTER_VERSION_NAME_TIMES,
-                           status->catalog_leader != 0};
+    *out = (struct moment){status->hlc, status->catalog_version, status->catalog_leader != 0};
     const enum status st =
         status->initialized ? check_cluster(self, status->cluster_id, err)
                             : err_set(err, STATUS_UNAVAILABLE, "the node has not joined a cluster");
@@ -231,7 +228,8 @@ static enum status compare_names(struct backup_recorder *self, struct moment mom
     ARENA_SCOPE;
     Lightcone__V1__MapGetResponse *map = CALL(self->session, MapGet, NULL, err);
     if (map == NULL) { return err->status; }
-    json_t *now = json_pack("{s:[],s:b}", "keyspaces", "unstamped", !moment.has_stamps);
+    // The second member makes this differ from a legacy snapshot with the same names.
+    json_t *now = json_pack("{s:[],s:b}", "keyspaces", BACKUP_LEGACY_UNSTAMPED, false);
     enum status st = STATUS_OK;
     if (map->version >= backup_json_number(self->names, "version")) {
         st = read_keyspaces(self, map, json_object_get(now, "keyspaces"), err);

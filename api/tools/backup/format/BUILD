@@ -4,7 +4,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 lightcone_cc_library(
     name = "format",
     srcs = glob(["*.c"]),
-    hdrs = ["backup_format.h"],
+    hdrs = glob(["*.h"]),
     visibility = ["//api/tools:users"],
     deps = [
         "//api/client",
@@ -17,5 +17,6 @@ lightcone_cc_library(
         "//dataplane/shard",
         "//deploy/bazel/sys:openssl",
         "//deploy/bazel/sys:zstd",
+        "//txn/command",
     ],
 )

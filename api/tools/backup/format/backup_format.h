@@ -522,7 +522,7 @@ struct backup_names {
 
 // A snapshot has "keyspaces", each with "id", "name", and optionally "deleted", "since", "previous"
 // and "version". Its "unchanged_until" is the last time at which its writer saw the previous list,
-// and "confirmed_until" the last for this one. It is "unstamped" below cluster version 12.
+// and "confirmed_until" the last for this one.
 struct backup_name_sources {
     const struct backup_inventory *inventory;
     const char *cluster_id;

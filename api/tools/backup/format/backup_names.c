@@ -3,6 +3,7 @@
 // catalog. The first snapshot after the time counts too, since it says when each name was given.
 // Stores from release 0.3 have no snapshots.
 #include "api/tools/backup/format/backup_format.h"
+#include "api/tools/backup/format/backup_legacy.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_home.h"
 
@@ -138,12 +139,12 @@ static bool has_missed_change(const struct interval *self, const struct backup_n
            (self->unobserved || later->previous <= self->at);
 }
 
-// Erasures have no time. Below cluster version 12, neither have renames.
+// Erasures have no time, and neither have the renames in a legacy snapshot.
 static bool may_have_undated_change(const struct interval *self, const struct backup_name *known) {
     const struct backup_name *earlier = backup_names_find(&self->before, known->id);
     const struct backup_name *later = backup_names_find(&self->after, known->id);
     if (earlier != NULL && later != NULL) {
-        if (json_is_true(json_object_get(self->sources->snapshots->before, "unstamped"))) {
+        if (backup_legacy_is_unstamped(self->sources->snapshots->before)) {
             return later->version != earlier->version || later->since != earlier->since;
         }
         return later->since == 0 && !agrees(known, later);

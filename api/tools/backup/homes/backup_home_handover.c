@@ -85,7 +85,6 @@ void backup_home_handover_release(const struct backup_home_handover *self) {
 
 enum status backup_home_handover_abort(const struct session *home, bool *lifted, struct err *err) {
     struct fence fence = {0};
-    if (home->cluster_version < CLUSTER_VERSION_HOME_RESTORE) { return STATUS_OK; }
     const enum status st = call_fence(home, FENCE(LOOK), &fence, err);
     if (st != STATUS_OK || !fence.is_raised || !shard_is_home(fence.plan.target)) { return st; }
     *lifted = true;
@@ -297,7 +296,6 @@ enum status backup_home_handover_begin(struct backup_home_handover *self, struct
 }
 
 enum status backup_home_handover_finish(struct backup_home_handover *self, struct err *err) {
-    if (self->to->session->cluster_version < CLUSTER_VERSION_HOME_RESTORE) { return STATUS_OK; }
     enum status st = self->old->count > 0 ? check_same_homes(self, err) : STATUS_OK;
     for (size_t i = 0; i < self->old->count && st == STATUS_OK; i++) {
         if (self->homes[i].is_serving) { st = raise_fence(self, i, err); }

@@ -47,7 +47,7 @@ static void decide_stock(struct loading *self, struct backup_row *row) {
     self->load->unknown_counters += !row->stock;
 }
 
-// A stock is negative if a removed home and its heir have both sold the same share.
+// A stock is negative if a removed home and its successor have both sold the same share.
 static void empty_if_oversold(const struct loading *self, struct backup_row *row) {
     ARENA_SCOPE;
     if (!row->stock || !slice_has_prefix(row->value, SLICE_LITERAL("-"))) { return; }
@@ -215,9 +215,7 @@ static enum status read_back(struct loading *self) {
         stocks += row.stock;
     }
     staged->close(staged);
-    const bool shows_stocks = load->session->cluster_version >= CLUSTER_VERSION_HOME_RESTORE;
-    if (st != STATUS_OK ||
-        (backup_digests_equal(&found, &load->rows) && (stocks == load->stocks || !shows_stocks))) {
+    if (st != STATUS_OK || (backup_digests_equal(&found, &load->rows) && stocks == load->stocks)) {
         return st;
     }
     return err_set(self->err, STATUS_CORRUPT,

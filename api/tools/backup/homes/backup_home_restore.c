@@ -44,11 +44,6 @@ struct restoring {
 // --- The target
 
 static enum status check_old_homes(struct restoring *self) {
-    if (self->session.cluster_version < CLUSTER_VERSION_HOME_RESTORE) {
-        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
-                       "--replace with an active-active keyspace requires cluster version 12: run "
-                       "`lightcone cluster upgrade`, or delete the keyspace first");
-    }
     for (size_t i = 0; i < self->old.count && !self->spec->swap; i++) {
         if (self->old.items[i].reachable) { continue; }
         return err_set(&self->err, STATUS_FAILED_PRECONDITION,
@@ -121,7 +116,7 @@ static enum status create(struct restoring *self, const struct backup_homes *reg
     request.everywhere = true;
     const struct backup_manifest *model = self->old.count > 0 ? &self->replaced : self->spec->of;
     Lightcone__V1__KeyspaceOptions options;
-    request.options = backup_definition_provenance(&self->session, model->definition, &options);
+    request.options = backup_definition_provenance(model->definition, &options);
     request.homes = (char *)text_string(&list);
     request.replicas = self->spec->replicas;
     request.splits = mem_alloc_array(self->spec->of->cut_count + 1, sizeof(*request.splits));
@@ -248,8 +243,8 @@ static enum status give_name(struct restoring *self) {
     request.keep_all = request.retention_ms == 0;
     Lightcone__V1__KeyspaceOptions options;
     if (!request.replace) {
-        request.options = backup_definition_options(self->cli, &self->session,
-                                                    self->spec->of->definition, &options);
+        request.options =
+            backup_definition_options(&self->session, self->spec->of->definition, &options);
     }
     Lightcone__V1__KeyspaceAlterResponse *response =
         CALL(&self->session, KeyspaceAlter, &request, &self->err, BACKUP_RETRY);

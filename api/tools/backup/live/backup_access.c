@@ -2,12 +2,10 @@
 #include "api/toolkit/session/operation.h"
 #include "api/tools/backup/format/backup_format.h"
 #include "api/tools/backup/live/backup_live.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/shard/shard_home.h"
 
 enum status backup_grants_read(const struct session *session, json_t *grants, struct err *err) {
     ARENA_SCOPE;
-    if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return STATUS_OK; }
     Lightcone__V1__GrantListResponse *list = CALL(session, GrantList, NULL, err, BACKUP_CATALOG);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_grants; i++) {
@@ -26,7 +24,6 @@ enum status backup_rules_read(const struct session *session, struct backup_rules
                               struct err *err) {
     ARENA_SCOPE;
     *out = (struct backup_rules){.none_removed = true};
-    if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return STATUS_OK; }
     const Lightcone__V1__GrantListResponse *list =
         CALL(session, GrantList, NULL, err, BACKUP_RETRY, .freshness = CALL_NEEDS_FRESH);
     if (list == NULL) { return err->status; }
@@ -40,7 +37,6 @@ enum status backup_grants_add(const struct session *session, const json_t *grant
     char by[OPERATION_BY_SIZE];
     enum status st = STATUS_OK;
     operation_name_operator(by);
-    if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return st; }  // it has no users
     for (size_t i = 0; i < json_array_size(grants) && st == STATUS_OK; i++) {
         const json_t *it = json_array_get(grants, i);
         struct bytes *prefix = backup_json_bytes(json_object_get(it, "prefix"));
@@ -142,10 +138,9 @@ enum status backup_tokens_add(const struct session *session, const json_t *token
 enum status backup_revocations_read(const struct session *session, json_t *object,
                                     struct err *err) {
     ARENA_SCOPE;
-    if (!backup_has_version(session, CLUSTER_VERSION_REVOCATION)) { return STATUS_OK; }
     Lightcone__V1__RevocationListResponse *list =
         CALL(session, RevocationList, NULL, err, BACKUP_CATALOG);
-    if (list == NULL) { return err->status == STATUS_NOT_SUPPORTED ? STATUS_OK : err->status; }
+    if (list == NULL) { return err->status; }
     json_t *saved = cli_json_array(object, "revocations");
     for (size_t i = 0; i < list->n_revocations; i++) {
         const Lightcone__V1__Revocation *it = list->revocations[i];
@@ -170,9 +165,7 @@ enum status backup_revocations_add(const struct session *session, const json_t *
         add.key_sha256 = (char *)backup_json_text(it, "key_sha256");
         add.older_than_s = backup_json_number(it, "older_than_s");
         request.add = &add;
-        st = backup_has_version(session, CLUSTER_VERSION_REVOCATION)
-                 ? CALL_STATUS(session, CertRevoke, &request, err, BACKUP_RETRY)
-                 : err_set(err, STATUS_FAILED_PRECONDITION, "it requires cluster version 12");
+        st = CALL_STATUS(session, CertRevoke, &request, err, BACKUP_RETRY);
         if (st == STATUS_OK) { (void)json_array_append(added, it); }
         if (st != STATUS_FAILED_PRECONDITION && st != STATUS_RESOURCE_EXHAUSTED) { continue; }
         st = STATUS_OK;

@@ -1,121 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/toolkit/base/progress.h"
-#include "api/toolkit/base/wait.h"
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
 #include "api/toolkit/session/session.h"
 #include "api/tools/backup/format/backup_format.h"
 #include "api/tools/backup/live/backup_live.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/shard/shard_keyspace.h"
 
 #include <string.h>
-
-// --- Moves an empty keyspace into its regions, on a cluster that cannot create it there.
-// Invariants: after a successful wait, no replica is outside the regions or on its way out.
-
-#define STALL_NS UINT64_C(120000000000)
-enum { POLL_MS = 200 };
-
-static bool is_listed(const char *regions, const char *region) {
-    while (*regions != '\0') {
-        const size_t size = strcspn(regions, ",");
-        if (slice_equal(slice_make(regions, size), slice_from_string(region))) { return true; }
-        regions += size + (regions[size] == ',');
-    }
-    return false;
-}
-
-// Lowers *replicas to 1 if the regions have too few nodes: the cluster would leave the others
-// outside. FAILED_PRECONDITION: they have none.
-static enum status backup_placement_fit(const struct session *session,
-                                        const Lightcone__V1__Policy *policy, uint32_t *replicas,
-                                        struct err *err) {
-    ARENA_SCOPE;
-    if (policy->regions[0] == '\0') { return STATUS_OK; }
-    Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err, BACKUP_RETRY);
-    if (map == NULL) { return err->status; }
-    uint32_t count = 0;
-    for (size_t i = 0; i < map->n_nodes; i++) {
-        count += map->nodes[i]->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LIVE &&
-                 is_listed(policy->regions, map->nodes[i]->region);
-    }
-    if (count < policy->voters) { *replicas = 1; }
-    return count > 0
-               ? STATUS_OK
-               : err_set(err, STATUS_FAILED_PRECONDITION, "no node is in %.150s", policy->regions);
-}
-
-static bool is_inside(const Lightcone__V1__MapGetResponse *map, uint32_t node,
-                      const char *regions) {
-    for (size_t i = 0; i < map->n_nodes; i++) {
-        if (map->nodes[i]->id == node) { return is_listed(regions, map->nodes[i]->region); }
-    }
-    return false;
-}
-
-static size_t count_outside(const Lightcone__V1__MapGetResponse *map, uint32_t keyspace,
-                            const char *regions) {
-    size_t count = 0;
-    for (size_t i = 0; i < map->n_shards; i++) {
-        const Lightcone__V1__Shard *shard = map->shards[i];
-        if (admin_json_range_of(shard).keyspace != keyspace) { continue; }
-        for (size_t k = 0; k < shard->n_replicas; k++) {
-            count += !is_inside(map, shard->replicas[k]->node, regions);
-        }
-        for (size_t k = 0; k < shard->n_targets; k++) {
-            count += !is_inside(map, shard->targets[k]->node, regions);
-        }
-    }
-    return count;
-}
-
-static enum status wait_until_inside(const struct session *session,
-                                     const Lightcone__V1__Keyspace *keyspace, const char *regions,
-                                     struct err *err) {
-    ARENA_SCOPE;
-    size_t fewest = SIZE_MAX;
-    uint64_t moved_ns = progress_now_ns();
-    struct wait wait = wait_start(WAIT_FOREVER, POLL_MS);
-    do {
-        Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err, BACKUP_RETRY);
-        if (map == NULL) { return err->status; }
-        const size_t outside =
-            map->version >= keyspace->version ? count_outside(map, keyspace->id, regions) : fewest;
-        if (outside == 0) { return STATUS_OK; }
-        if (outside < fewest) {
-            fewest = outside;
-            moved_ns = progress_now_ns();
-        }
-    } while (wait_again(&wait) && progress_now_ns() < moved_ns + STALL_NS);
-    return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "some replicas are still outside the regions: see `op why keyspace %.63s`, then "
-                   "use --resume",
-                   keyspace->name);
-}
-
-// Sets the policy, and waits for its regions. FAILED_PRECONDITION: the replicas do not move.
-static enum status backup_placement_apply(struct cli *cli, const struct session *session,
-                                          const char *keyspace, Lightcone__V1__Policy *policy,
-                                          struct err *err) {
-    ARENA_SCOPE;
-    Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
-    request.keyspace = (char *)keyspace;
-    request.policy = policy;
-    Lightcone__V1__KeyspaceAlterResponse *response =
-        CALL(session, KeyspaceAlter, &request, err, BACKUP_RETRY);
-    if (response == NULL) { return err->status; }
-    enum status st = STATUS_OK;
-    if (response->keyspace == NULL) {
-        st = err_set(err, STATUS_CORRUPT, "the node's response contains no keyspace");
-    } else if (policy->regions[0] != '\0') {
-        cli_note(cli, "waiting until keyspace %s is in %s", keyspace, policy->regions);
-        st = wait_until_inside(session, response->keyspace, policy->regions, err);
-    }
-    return st;
-}
-
-// --- Definitions
 
 enum { VOTERS_DEFAULT = 3 };
 
@@ -125,7 +16,7 @@ static bool is_removed(const Lightcone__V1__Keyspace *keyspace) {
     return keyspace->home != NULL && keyspace->home->removed;
 }
 
-// A deletion has a stamp from the cluster version on in which all nodes serve such a keyspace.
+// A keyspace that an old release deleted has no stamp, and nodes do not serve it.
 bool backup_definition_is_readable(const Lightcone__V1__Keyspace *keyspace) {
     return keyspace->deletion == NULL || (keyspace->named_at != 0 && !is_removed(keyspace));
 }
@@ -177,20 +68,18 @@ static json_t *find_keyspace(const struct session *session, bool deleted, struct
         }
     }
     if (found != NULL && shard_is_home(session->keyspace)) {
-        (void)json_object_set_new(
-            found, "home",
-            json_pack("{s:o,s:b,s:b}", "homes", list_homes(list, session->keyspace), "stocks",
-                      backup_home_saves_state(session), "detached", detached));
+        (void)json_object_set_new(found, "home",
+                                  json_pack("{s:o,s:b,s:b}", "homes",
+                                            list_homes(list, session->keyspace), "stocks", true,
+                                            "detached", detached));
     }
     if (found == NULL) { (void)err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
     return found;
 }
 
-static enum status read_topics(const struct session *session, const char *keyspace, json_t *topics,
-                               struct err *err) {
+static enum status read_topics(const struct session *session, json_t *topics, struct err *err) {
     ARENA_SCOPE;
     Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
-    request.keyspace = (char *)keyspace;  // for older nodes
     request.keyspace_id = session->keyspace;
     Lightcone__V1__TopicListResponse *list =
         CALL(session, TopicList, &request, err, BACKUP_CATALOG);
@@ -218,8 +107,7 @@ static enum status read_definition(const struct session *session, const json_t *
         (void)json_object_set_new(definition, "options", options);
     }
     if (shard_has_records(session->keyspace)) { cli_json_bool(definition, "whole_records", true); }
-    enum status st = read_topics(session, backup_json_text(keyspace, "name"),
-                                 json_object_get(definition, "topics"), err);
+    enum status st = read_topics(session, json_object_get(definition, "topics"), err);
     if (st == STATUS_OK) {
         st = backup_grants_read(session, json_object_get(definition, "grants"), err);
     }
@@ -254,10 +142,6 @@ static char *unless_default(const json_t *policy, const char *name, const char *
     return (char *)(strcmp(text, fallback) != 0 ? text : "");
 }
 
-static bool has_read_fields(const Lightcone__V1__Policy *policy) {
-    return policy->read_regions[0] != '\0' || policy->max_read_age_ms != 0;
-}
-
 // Returns false if the request says all that there is to say.
 static bool take_policy(const json_t *saved, Lightcone__V1__KeyspaceCreateRequest *request,
                         Lightcone__V1__Policy *out) {
@@ -271,7 +155,8 @@ static bool take_policy(const json_t *saved, Lightcone__V1__KeyspaceCreateReques
     out->max_read_age_ms = backup_json_number(saved, "max_read_age_ms");
     if (out->voters == 1) { request->replicas = 1; }
     return out->survive[0] != '\0' || out->regions[0] != '\0' || out->leaders[0] != '\0' ||
-           has_read_fields(out) || (request->replicas == 0 && out->voters != VOTERS_DEFAULT);
+           out->read_regions[0] != '\0' || out->max_read_age_ms != 0 ||
+           (request->replicas == 0 && out->voters != VOTERS_DEFAULT);
 }
 
 enum status backup_definition_create(struct cli *cli, const struct session *session,
@@ -281,52 +166,25 @@ enum status backup_definition_create(struct cli *cli, const struct session *sess
     ARENA_SCOPE;
     Lightcone__V1__Policy policy = LIGHTCONE__V1__POLICY__INIT;
     const bool has_policy = take_policy(json_object_get(definition, "policy"), &request, &policy);
-    const bool at_creation = backup_has_version(session, CLUSTER_VERSION_PLACED_CREATION);
-    Lightcone__V1__KeyspaceCreateResponse *response = NULL;
-    if (has_policy && at_creation) { request.policy = &policy; }
-    enum status st =
-        at_creation ? STATUS_OK : backup_placement_fit(session, &policy, &request.replicas, err);
-    if (has_read_fields(&policy) && !backup_has_version(session, CLUSTER_VERSION_READ_REPLICAS)) {
-        st = err_set(err, STATUS_FAILED_PRECONDITION,
-                     "read regions and a maximum read age require cluster version %d",
-                     CLUSTER_VERSION_READ_REPLICAS);
-    }
-    if (st == STATUS_OK) {
-        response = CALL(session, KeyspaceCreate, &request, err);
-        st = err->status;
-    }
+    if (has_policy) { request.policy = &policy; }
+    const Lightcone__V1__KeyspaceCreateResponse *response =
+        CALL(session, KeyspaceCreate, &request, err);
     for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
         cli_warn(cli, "warning: %s", response->warnings[i]);
     }
-    if (has_policy && !at_creation && (st == STATUS_OK || st == STATUS_ALREADY_EXISTS)) {
-        const enum status placed = backup_placement_apply(cli, session, request.name, &policy, err);
-        if (placed != STATUS_OK) { st = placed; }
-    }
-    if (has_policy && st == STATUS_FAILED_PRECONDITION) {
+    if (has_policy && err->status == STATUS_FAILED_PRECONDITION) {
         err_wrap(err, "the placement policy cannot be met (--ignore-policy overrides it)");
     }
-    return st;
+    return err->status;
 }
 
-Lightcone__V1__KeyspaceOptions *backup_definition_options(struct cli *cli,
-                                                          const struct session *session,
+Lightcone__V1__KeyspaceOptions *backup_definition_options(const struct session *session,
                                                           const json_t *definition,
                                                           Lightcone__V1__KeyspaceOptions *out) {
     const json_t *saved = json_object_get(definition, "options");
     const bool is_manual = json_is_true(json_object_get(saved, "manual_compaction"));
-    const bool has_mode = shard_has_records(session->keyspace) &&
-                          backup_has_version(session, CLUSTER_VERSION_MANUAL_COMPACTION);
+    const bool has_mode = shard_has_records(session->keyspace);
     if (saved == NULL && !has_mode) { return NULL; }
-    if (is_manual && !has_mode) {
-        cli_warn_always(cli,
-                        "warning: --compaction manual is not restored below cluster version 13");
-    }
-    if (!backup_has_version(session, CLUSTER_VERSION_LIMITS)) {
-        cli_warn_always(cli,
-                        "warning: provenance and limits are not restored below cluster version 12; "
-                        "upgrade, then set them with `lightcone keyspace alter`");
-        return NULL;
-    }
     lightcone__v1__keyspace_options__init(out);
     out->provenance = json_is_true(json_object_get(saved, "provenance"));
     out->max_size = backup_json_number(saved, "max_size");
@@ -337,13 +195,12 @@ Lightcone__V1__KeyspaceOptions *backup_definition_options(struct cli *cli,
     return out;
 }
 
-Lightcone__V1__KeyspaceOptions *backup_definition_provenance(const struct session *session,
-                                                             const json_t *definition,
+Lightcone__V1__KeyspaceOptions *backup_definition_provenance(const json_t *definition,
                                                              Lightcone__V1__KeyspaceOptions *out) {
     lightcone__v1__keyspace_options__init(out);
     out->provenance =
         json_is_true(json_object_get(json_object_get(definition, "options"), "provenance"));
-    return out->provenance && backup_has_version(session, CLUSTER_VERSION_PROVENANCE) ? out : NULL;
+    return out->provenance ? out : NULL;
 }
 
 // --- Topics and grants
@@ -416,11 +273,6 @@ static enum status add_topic(const struct session *session, const char *keyspace
     alter.set_deliveries_max_case =
         LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_DELIVERIES_MAX_DELIVERIES_MAX;
     alter.deliveries_max = (uint32_t)backup_json_number(saved, "deliveries_max");
-    if (alter.deliveries_max != 0 && !backup_has_version(session, CLUSTER_VERSION_RETRIES)) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "topic %s has a delivery limit, which requires cluster version 11",
-                       alter.name);
-    }
     return CALL_STATUS(session, TopicAlter, &alter, err, BACKUP_RETRY);
 }
 
@@ -433,7 +285,7 @@ enum status backup_definition_add_topics(const struct session *session, const js
     char name[BACKUP_NAME_SIZE];
     (void)backup_home_base(backup_json_text(keyspace, "name"), name);
     json_t *present = json_pack("{s:[]}", "topics");
-    enum status st = read_topics(session, name, json_object_get(present, "topics"), err);
+    enum status st = read_topics(session, json_object_get(present, "topics"), err);
     for (size_t i = 0; i < json_array_size(topics) && st == STATUS_OK; i++) {
         const json_t *it = json_array_get(topics, i);
         if (overwrite || backup_definition_topic_id(present, backup_json_text(it, "name")) == 0) {

@@ -5,23 +5,6 @@
 #include "api/tools/backup/format/backup_format.h"
 #include "api/tools/backup/live/backup_live.h"
 
-bool backup_home_saves_state(const struct session *session) {
-    return shard_is_home(session->keyspace) &&
-           session->cluster_version >= CLUSTER_VERSION_HOME_RESTORE;
-}
-
-enum status backup_home_update_version(struct session *session, struct err *err) {
-    ARENA_SCOPE;
-    if (!shard_is_home(session->keyspace) || backup_home_saves_state(session)) { return STATUS_OK; }
-    Lightcone__V1__ClusterStatusResponse *status =
-        CALL(session, ClusterStatus, NULL, err, BACKUP_RETRY);
-    if (status == NULL) { return err->status; }
-    if (status->cluster_version >= CLUSTER_VERSION_HOME_RESTORE) {
-        session->cluster_version = status->cluster_version;
-    }
-    return STATUS_OK;
-}
-
 // Only the empty key is below a zero byte. A home that has received nothing lacks it.
 static enum status scan_progress(const struct session *session, struct backup_manifest *of,
                                  struct err *err) {
@@ -43,7 +26,7 @@ static enum status scan_progress(const struct session *session, struct backup_ma
 enum status backup_home_read_progress(const struct session *session, struct backup_manifest *of,
                                       struct err *err) {
     const uint64_t begin_ns = progress_now_ns();
-    enum status st = backup_home_saves_state(session) ? scan_progress(session, of, err) : STATUS_OK;
+    enum status st = shard_is_home(session->keyspace) ? scan_progress(session, of, err) : STATUS_OK;
     while (backup_retries(st, begin_ns)) {
         session_note_retry(session, err);
         st = scan_progress(session, of, err);

@@ -4,7 +4,6 @@
 #include "api/toolkit/session/operation.h"
 #include "api/tools/backup/format/backup_format.h"
 #include "api/tools/backup/live/backup_live.h"
-#include "dataplane/base/cluster_version.h"
 
 enum { LEDGERS_TIMEOUT_MS = 5000 };
 
@@ -79,7 +78,6 @@ enum status backup_ledgers_add(const struct session *session, json_t *ledgers, s
 enum status backup_jobs_read(const struct session *session, json_t *object, struct err *err) {
     ARENA_SCOPE;
     Lightcone__V1__JobListRequest request = LIGHTCONE__V1__JOB_LIST_REQUEST__INIT;
-    if (!backup_has_version(session, CLUSTER_VERSION_JOBS)) { return STATUS_OK; }
     Lightcone__V1__JobListResponse *list = CALL(session, JobList, &request, err, BACKUP_CATALOG);
     if (list == NULL) { return err->status; }
     json_t *saved = cli_json_array(object, "jobs");

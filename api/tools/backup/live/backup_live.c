@@ -13,7 +13,6 @@
 #include "api/toolkit/session/home.h"
 #include "api/toolkit/session/operation.h"
 #include "dataplane/base/checksum.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/system_time.h"
@@ -132,13 +131,8 @@ static enum status pin_backup(const struct session *session, struct backup_manif
     uint8_t random[LC_TXN_ID_SIZE];
     lc_txn_id_make(random);
     if (backup->pin == 0) { backup->pin = hash64(slice_make(random, sizeof(random)), 0) | 1; }
-    const struct backup_pin_spec pin = {
-        backup->pin,
-        backup->timestamp,
-        PIN_TTL_MS,
-        "backup by ",
-        backup->pin_effects && backup_has_version(session, CLUSTER_VERSION_BACKUP_RECORDS),
-        .until_min = until_min};
+    const struct backup_pin_spec pin = {backup->pin,  backup->timestamp,   PIN_TTL_MS,
+                                        "backup by ", backup->pin_effects, .until_min = until_min};
     const enum status st =
         backup_set_pin(session, pin, retain_note_present, &backup->pinned_at, err);
     if (backup->timestamp == 0) { backup->timestamp = backup->pinned_at; }

@@ -36,11 +36,6 @@ static inline bool backup_is_skipped(const char *keyspace) {
     return shard_is_staging(keyspace) || strcmp(keyspace, SHARD_JOBS_KEYSPACE) == 0;
 }
 
-// A session that does not know its cluster's version leaves the check to the nodes.
-static inline bool backup_has_version(const struct session *session, uint32_t version) {
-    return session->cluster_version == 0 || session->cluster_version >= version;
-}
-
 // --- The cluster's side of a backup: a keyspace described, pinned, and read at a timestamp.
 // Invariants: a source that has a pin renews it while it reads.
 // Ownership:  the caller closes a source; it borrows the session and the pin.
@@ -141,7 +136,7 @@ struct backup_source *backup_records_outcomes(struct backup_source *records);
 struct backup_source *backup_records_messages(struct backup_source *records);
 
 // Adds a state to the session's keyspace, which must have the topics of of->definition. Skips
-// `gone` records, and may be repeated. Below cluster version 11 it only warns.
+// `gone` records, and may be repeated.
 // CLOCK_AHEAD: the cluster's time is below of->timestamp.
 NODISCARD enum status backup_records_import(struct cli *cli, const struct session *session,
                                             const struct backup_manifest *of,
@@ -192,7 +187,7 @@ bool backup_ledgers_are_missing(const json_t *object);
 // Adds the checkpoints of the keys that have none in this cluster.
 NODISCARD enum status backup_ledgers_add(const struct session *session, json_t *ledgers,
                                          struct err *err);
-// Sets the member "revocations" of `object`, unless the cluster version has none.
+// Sets the member "revocations" of `object`.
 NODISCARD enum status backup_revocations_read(const struct session *session, json_t *object,
                                               struct err *err);
 // Appends each one that the cluster lacks to `added` or, with a "reason", to `skipped`. The cluster
@@ -258,12 +253,7 @@ void backup_home_group(const struct backup_inventory *inventory,
 
 #define BACKUP_HOME_PROGRESS "progress"  // in a definition, in base64
 
-// Returns whether the session's keyspace is a home, and its backups may hold its state.
-bool backup_home_saves_state(const struct session *session);
-// Asks for the cluster version, unless the answer cannot change that result. A follower connects
-// without asking, and may outlive an upgrade.
-NODISCARD enum status backup_home_update_version(struct session *session, struct err *err);
-// Adds the progress at its timestamp to the description of such a home.
+// Adds the progress at its timestamp to the description of a home. Ignores other keyspaces.
 NODISCARD enum status backup_home_read_progress(const struct session *session,
                                                 struct backup_manifest *of, struct err *err);
 // Returns false if the home cannot be merged. Otherwise the caller deinitializes *out, which was
@@ -311,13 +301,11 @@ NODISCARD enum status backup_definition_create(struct cli *cli, const struct ses
                                                struct err *err);
 // Fills and returns `out` with the saved options, or returns NULL if there is nothing to set.
 // A restore sets them in its last step, so they cannot block it.
-Lightcone__V1__KeyspaceOptions *backup_definition_options(struct cli *cli,
-                                                          const struct session *session,
+Lightcone__V1__KeyspaceOptions *backup_definition_options(const struct session *session,
                                                           const json_t *definition,
                                                           Lightcone__V1__KeyspaceOptions *out);
 // The same with provenance alone, for a staging keyspace: its rows record who restored them.
-Lightcone__V1__KeyspaceOptions *backup_definition_provenance(const struct session *session,
-                                                             const json_t *definition,
+Lightcone__V1__KeyspaceOptions *backup_definition_provenance(const json_t *definition,
                                                              Lightcone__V1__KeyspaceOptions *out);
 // Creates the topics that the session's keyspace lacks. With `overwrite`, existing ones get the
 // saved settings too.

@@ -5,6 +5,7 @@
 #include "api/toolkit/base/text.h"
 #include "api/tools/backup/format/backup_format.h"
 #include "api/tools/backup/live/backup_live.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/plural.h"
 #include "txn/command/command_records.h"
 
@@ -153,14 +154,6 @@ static enum status add_deleted_topic(struct importing *self, uint32_t id) {
     return STATUS_OK;
 }
 
-// Older clusters cannot store an origin, and recognize a retry only if no id has changed.
-static struct command_origin origin_of(const struct importing *self,
-                                       const struct command_fact *fact) {
-    return self->session->cluster_version >= CLUSTER_VERSION_OUTCOME_ORIGIN
-               ? command_origin_after(&fact->origin, self->of->keyspace_id, self->topics)
-               : (struct command_origin){0};
-}
-
 static enum status add(struct importing *self, const struct backup_row *row) {
     struct command_record record = {.key = row->key, .value = row->value};
     struct command_fact fact;
@@ -170,7 +163,7 @@ static enum status add(struct importing *self, const struct backup_row *row) {
     uint8_t key[COMMAND_RECORD_KEY_SIZE_MAX];
     uint8_t value[COMMAND_FACT_VALUE_SIZE_MAX];
     if (fact.topic == 0) {
-        fact.origin = origin_of(self, &fact);
+        fact.origin = command_origin_after(&fact.origin, self->of->keyspace_id, self->topics);
         record.value = command_fact_value(&fact, value);
     } else {
         const enum status st = add_deleted_topic(self, fact.topic & ~COMMAND_TOPIC_DEAD);
@@ -226,16 +219,6 @@ static enum status import(struct importing *self, struct backup_source *records)
 enum status backup_records_import(struct cli *cli, const struct session *session,
                                   const struct backup_manifest *of, struct backup_source *records,
                                   struct err *err) {
-    if (!backup_has_version(session, CLUSTER_VERSION_BACKUP_RECORDS)) {
-        cli_warn(cli, "warning: outbox messages and transaction outcomes are not restored "
-                      "below cluster version 11");
-        return STATUS_OK;
-    }
-    if (!backup_has_version(session, CLUSTER_VERSION_OUTCOME_ORIGIN) &&
-        of->keyspace_id != session->keyspace) {
-        cli_warn(cli, "warning: below cluster version 12, retrying a restored commit fails with "
-                      "INVALID_ARGUMENT; `lightcone txn status` shows its outcome");
-    }
     if (of->records.inexact) {
         cli_warn(cli, "warning: backup %s: " BACKUP_RECORDS_INEXACT, of->id);
     }

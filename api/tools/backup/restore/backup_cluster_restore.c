@@ -8,7 +8,6 @@
 #include "api/tools/backup/restore/backup_restore.h"
 #include "api/tools/backup/staging/backup_staging.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
@@ -150,8 +149,7 @@ static enum status count_replaced(struct restoring *self) {
 
 // Without --replace, --resume would skip the keyspaces that a replace has yet to restore.
 static enum status check_no_replace(struct restoring *self) {
-    enum status st =
-        self->session.cluster_version >= CLUSTER_VERSION_FENCE ? count_replaced(self) : STATUS_OK;
+    enum status st = count_replaced(self);
     if (st == STATUS_OK && self->replaced > 0 && self->members[self->replaced] != NULL) {
         return err_set(
             &self->err, STATUS_FAILED_PRECONDITION,
@@ -181,11 +179,6 @@ static enum status check_no_replace(struct restoring *self) {
 static enum status check_target(struct restoring *self) {
     const struct args *args = &self->cli->args;
     const struct backup_manifest *it = NULL;
-    if (args_flag(args, "tokens") &&
-        !backup_has_version(&self->session, CLUSTER_VERSION_TOKEN_RESTORE)) {
-        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
-                       "--tokens requires cluster version 11: run `lightcone cluster upgrade`");
-    }
     for (size_t i = 0; !args_flag(args, "resume") && (it = self->members[i]) != NULL; i++) {
         if (check_name(self, it, &self->err) != STATUS_OK) { return self->err.status; }
     }

@@ -10,7 +10,6 @@
 #include "api/tools/backup/restore/backup_restore_internal.h"
 #include "api/tools/backup/staging/backup_staging.h"
 #include "dataplane/base/checksum.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_keyspace.h"
 
@@ -415,7 +414,7 @@ static bool has_nothing_to_undo(const struct run *self) {
 
 static enum status run_phases(struct run *self) {
     enum status st = STATUS_OK;
-    if (has_staging(self) && self->staging.session.cluster_version >= CLUSTER_VERSION_FENCE) {
+    if (has_staging(self)) {
         st = send_action(self, &self->staging, ACTION(FENCE));
         if (st == STATUS_OK && plans(self, BACKUP_PLAN_PREFIX)) { st = read_progress(self); }
     }

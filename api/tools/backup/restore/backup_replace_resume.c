@@ -8,7 +8,6 @@
 #include "api/tools/backup/restore/backup_restore.h"
 #include "api/tools/backup/restore/backup_restore_internal.h"
 #include "api/tools/backup/staging/backup_staging.h"
-#include "dataplane/base/cluster_version.h"
 
 enum state { RESUMABLE, ABORTABLE, FINISHED, ENDED };
 
@@ -25,7 +24,7 @@ static enum state state_of(const struct session *target, const char *into,
         return RESUMABLE;
     }
     if (id == staging->id) { return FINISHED; }
-    if (id == 0 || target->cluster_version < CLUSTER_VERSION_FENCE) { return ENDED; }
+    if (id == 0) { return ENDED; }
     request.keyspace_id = id;
     if (retain_fence(target, &request, &fence, &err) != STATUS_OK) { return RESUMABLE; }
     const bool ours = fence->restore == shard_restore_id(staging->id);

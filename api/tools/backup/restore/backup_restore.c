@@ -12,14 +12,13 @@
 #include "api/toolkit/bulk/bulk.h"
 #include "api/toolkit/session/operation.h"
 #include "api/tools/backup/format/backup_format.h"
+#include "api/tools/backup/format/backup_legacy.h"
 #include "api/tools/backup/homes/backup_homes.h"
 #include "api/tools/backup/live/backup_live.h"
 #include "api/tools/backup/restore/backup_restore_internal.h"
 #include "api/tools/backup/staging/backup_staging.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_keyspace.h"
-#include "txn/command/command_meta.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -57,16 +56,10 @@ static enum status choose_mode(const struct backup_restore *spec, const struct s
     if (conflict != NULL) { return err_set(err, STATUS_FAILED_PRECONDITION, "%s", conflict); }
     const bool follows_source = !to_homes && (target->keyspace == 0 || spec->swap);
     // A home was not strict only because it was active-active.
-    const bool leaves_homes = !to_homes && target->keyspace == 0 &&
-                              shard_is_home(spec->of->keyspace_id) &&
-                              target->cluster_version >= CLUSTER_VERSION_STRICT;
+    const bool leaves_homes =
+        !to_homes && target->keyspace == 0 && shard_is_home(spec->of->keyspace_id);
     const bool strict = spec->strict || shard_is_strict(target->keyspace) || leaves_homes ||
                         (follows_source && shard_is_strict(spec->of->keyspace_id));
-    if (strict && target->cluster_version < CLUSTER_VERSION_STRICT) {
-        return err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "a strict keyspace requires cluster version 12: run `lightcone cluster upgrade`");
-    }
     *out = (struct backup_mode){strict, shard_has_records(spec->of->keyspace_id)};
     return STATUS_OK;
 }
@@ -115,8 +108,7 @@ static enum status create(struct restoring *self) {
     request.no_strict = !request.strict && !request.etcd;
     Lightcone__V1__KeyspaceOptions options;
     if (self->target.keyspace == 0) {
-        request.options =
-            backup_definition_provenance(&self->session, self->spec->of->definition, &options);
+        request.options = backup_definition_provenance(self->spec->of->definition, &options);
     }
     const struct backup_manifest source = backup_scope_cuts(&self->spec->range, self->spec->of);
     request.splits = mem_alloc_array(source.cut_count + 1, sizeof(*request.splits));
@@ -139,17 +131,6 @@ static enum status check_name(struct restoring *self) {
     if (size == 0 || size >= BACKUP_NAME_SIZE || into[size] != '\0') {
         return err_set(&self->err, STATUS_INVALID_ARGUMENT,
                        "--into: a name must be 1 to 63 lowercase letters, digits, '_' or '-'");
-    }
-    if (self->session.cluster_version < CLUSTER_VERSION_RETENTION) {
-        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
-                       "this requires cluster version 8: run `lightcone cluster upgrade`");
-    }
-    if (self->session.cluster_version < CLUSTER_VERSION_EXPIRY &&
-        backup_manifest_has_ends(self->spec->of)) {
-        return err_set(
-            &self->err, STATUS_FAILED_PRECONDITION,
-            "the backup contains expiring keys, which require cluster version 10: run `lightcone "
-            "cluster upgrade`");
     }
     return STATUS_OK;
 }
@@ -203,14 +184,8 @@ static void warn_of_outbox(const struct restoring *self) {
             "warning: a swap does not carry over the pending messages, outcomes and locks of %s; "
             "to recover them, run within a day: lightcone keyspace restore %s --name NAME",
             spec->into, spec->into);
-    } else if (!self->in_place) {
-        cli_warn(
-            self->cli,
-            "warning: below cluster version 11, --replace swaps keyspaces: outcomes, messages and "
-            "locks are not carried over, and commits in flight may be lost");
     }
     if (imports_records(self) && spec->inventory != NULL &&
-        self->session.cluster_version >= CLUSTER_VERSION_BACKUP_RECORDS &&
         json_array_size(json_object_get(spec->of->definition, "topics")) > 0) {
         cli_warn(self->cli,
                  "warning: the backup's pending messages are restored under their original IDs, "
@@ -232,7 +207,7 @@ static enum status find_target(struct restoring *self) {
     st = backup_describe(&self->target, &self->replaced, &self->err);
     if (st == STATUS_OK) { st = backup_origin_fetch(&self->target, cluster_id, &self->err); }
     if (st != STATUS_OK) { return st; }
-    self->in_place = !spec->swap && self->session.cluster_version >= CLUSTER_VERSION_FENCE;
+    self->in_place = !spec->swap;
     self->foreign =
         spec->of->keyspace_id != self->target.keyspace || backup_is_foreign(spec->of, cluster_id);
     if (self->foreign && !spec->ignore_policy) {
@@ -247,9 +222,7 @@ static enum status check_kind(struct restoring *self, uint32_t target, bool to_h
     const uint32_t source = self->spec->of->keyspace_id;
     const char *conflict = NULL;
     if (!has_prefix(self) && !self->spec->previews) { return STATUS_OK; }
-    if (self->session.cluster_version < CLUSTER_VERSION_FENCE) {
-        conflict = "requires cluster version 11: run `lightcone cluster upgrade`";
-    } else if (to_homes || shard_is_home(source)) {
+    if (to_homes || shard_is_home(source)) {
         conflict = "cannot be used with an active-active keyspace, which is restored only as a "
                    "whole; restore it under a new name, and copy the rows that you need";
     } else if (has_prefix(self) && (shard_has_records(source) || shard_has_records(target))) {
@@ -334,20 +307,12 @@ static enum status open_keyspace(struct restoring *self) {
 
 // --- The rows
 
-// Release 0.3 saves only the bytes of a record.
 static void add_metadata(struct restoring *self) {
     if (self->record.size == 0) {
         cli_warn(self->cli, "warning: an older CLI wrote this backup, so it lacks versions and "
                             "leases; keys that had a lease will not expire");
     }
-    const struct command_meta none = {0};
-    const struct command_meta meta =
-        command_meta_next(none, none, (struct hlc_ts){self->row.version});
-    buf_reset(&self->record);
-    text_add(&self->record, command_meta_store(&meta, (uint8_t[COMMAND_META_SIZE_MAX]){0}));
-    text_add(&self->record, self->row.value);
-    self->row.value = buf_slice(&self->record);
-    self->row.type = LC_RECORD;
+    backup_legacy_add_metadata(&self->row, &self->record);
 }
 
 static enum status step(struct restoring *self) {
@@ -537,8 +502,7 @@ static enum status give_settings_and_name(struct restoring *self) {
     request.ttl_ms = settings->ttl_ms;
     Lightcone__V1__KeyspaceOptions options;
     if (self->target.keyspace == 0) {
-        request.options =
-            backup_definition_options(self->cli, &self->session, settings->definition, &options);
+        request.options = backup_definition_options(&self->session, settings->definition, &options);
     }
     Lightcone__V1__KeyspaceAlterResponse *response =
         CALL(&self->session, KeyspaceAlter, &request, &self->err, BACKUP_RETRY);

@@ -8,7 +8,6 @@
 #include "api/tools/backup/live/backup_live.h"
 #include "api/tools/backup/restore/backup_restore.h"
 #include "api/tools/backup/staging/backup_staging.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/hlc/hlc.h"
 
 #include <string.h>
@@ -105,10 +104,7 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
     struct backup_manifest outbox = {.timestamp = moment.timestamp};
     struct backup_source *records = backup_records_of(source, &outbox);
     struct backup_source *outcomes = backup_records_outcomes(records);
-    if (!args_flag(&cli->args, "rows-only") &&
-        source->cluster_version >= CLUSTER_VERSION_BACKUP_RECORDS) {
-        spec.records = outcomes;
-    }
+    if (!args_flag(&cli->args, "rows-only")) { spec.records = outcomes; }
     const enum cli_exit exit =
         st == STATUS_OK
             ? backup_restore(cli, &spec)

@@ -239,9 +239,9 @@ enum status backup_grants_withhold(const struct session *session, const struct b
     struct backup_rules rules = {.none_removed = true};
     enum status st = STATUS_OK;
     if (json_array_size(grants) == 0) { return st; }
-    // An older cluster may be unable to tell, but then its only rules are those of this run.
+    // At version 13 a cluster may not know whether it has removed a grant, but then its only rules are those of this run.
     const bool is_new =
-        spec->had_no_rules && !backup_has_version(session, CLUSTER_VERSION_LAPSED_GRANTS);
+        spec->had_no_rules && session->cluster_version < CLUSTER_VERSION_LAPSED_GRANTS;
     if (doubt == NULL && !spec->trusts_grants && !is_new) {
         st = backup_rules_read(session, &rules, err);
     }

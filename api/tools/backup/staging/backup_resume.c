@@ -4,7 +4,6 @@
 #include "api/tools/backup/format/backup_format.h"
 #include "api/tools/backup/live/backup_live.h"
 #include "api/tools/backup/staging/backup_staging.h"
-#include "dataplane/base/cluster_version.h"
 
 // --- The last replace of a keyspace
 
@@ -20,7 +19,6 @@ enum status backup_resume_record(const struct session *staging, struct backup_pl
     Lightcone__V1__KeyspaceFenceResponse *fenced = NULL;
     Lightcone__V1__KeyspaceFenceResponse *opened = NULL;
     struct buf note;
-    if (staging->cluster_version < CLUSTER_VERSION_FENCE) { return STATUS_OK; }
     plan.target = request.keyspace_id = staging->keyspace;
     request.restore = shard_keyspace_serial(staging->keyspace);
     buf_init(&note, TEXT_BUF_MAX);
@@ -44,9 +42,7 @@ static enum status find_finished(const struct session *target, bool swap, struct
     Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
     Lightcone__V1__KeyspaceFenceResponse *fence = NULL;
     struct backup_plan plan;
-    if (target->keyspace == 0 || target->cluster_version < CLUSTER_VERSION_FENCE) {
-        return STATUS_OK;
-    }
+    if (target->keyspace == 0) { return STATUS_OK; }
     request.keyspace_id = target->keyspace;
     const enum status st = retain_fence(target, &request, &fence, err);
     if (swap && backup_is_unavailable(st)) { return STATUS_OK; }
@@ -226,12 +222,6 @@ enum status backup_resume_count(const struct session *session, const struct back
     bool restarted = false;
     bool cleaning = false;
     *out = 0;
-    if (session->cluster_version < CLUSTER_VERSION_FENCE) {
-        return err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "below version 11 the cluster does not record which keyspaces were replaced: "
-            "restore the others with --keyspace, then run --all --resume without --replace");
-    }
     enum status st = find_newest(session, all, &newest, &count, err);
     if (st != STATUS_OK || count == 0) { return st; }
     st = is_restoring(session, all->members[0], newest.restore + 1, &restarted, err);

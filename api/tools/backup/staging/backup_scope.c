@@ -6,7 +6,6 @@
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/range.h"
 #include "api/tools/backup/live/backup_live.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "txn/command/command_records.h"
 
@@ -205,10 +204,7 @@ static enum status decode(struct slice value, struct backup_progress *out, struc
 enum status backup_progress_read(const struct session *session, uint32_t keyspace,
                                  struct backup_progress *out, struct err *err) {
     *out = (struct backup_progress){0};
-    if (!backup_has_version(session, CLUSTER_VERSION_FENCE) || shard_is_home(keyspace) ||
-        shard_has_records(keyspace)) {
-        return STATUS_OK;
-    }
+    if (shard_is_home(keyspace) || shard_has_records(keyspace)) { return STATUS_OK; }
     struct session staging = *session;
     struct buf value;
     staging.keyspace = keyspace;

@@ -9,7 +9,6 @@
 #include "api/tools/backup/format/backup_format.h"
 #include "api/tools/backup/live/backup_live.h"
 #include "dataplane/base/checksum.h"
-#include "dataplane/base/cluster_version.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -181,10 +180,7 @@ static enum status look(const struct session *session, uint32_t keyspace,
     ARENA_SCOPE;
     Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
     Lightcone__V1__KeyspaceFenceResponse *fence = NULL;
-    if (keyspace == 0 || shard_is_home(keyspace) ||
-        session->cluster_version < CLUSTER_VERSION_FENCE) {
-        return STATUS_OK;
-    }
+    if (keyspace == 0 || shard_is_home(keyspace)) { return STATUS_OK; }
     request.keyspace_id = keyspace;
     enum status st = retain_fence(session, &request, &fence, err);
     if (st != STATUS_OK) { return st; }

@@ -250,14 +250,14 @@ NODISCARD enum status backup_grants_withhold(const struct session *session,
                                              const char *doubt, struct err *err);
 
 // --- Keeps `restore --resume` from starting a restore a second time.
-// Invariants: from cluster version 11, a keyspace's fence holds the plan of its last --replace.
+// Invariants: a keyspace's fence holds the plan of its last --replace.
 
 // Stores the plan in the session's keyspace, which will be renamed. May be repeated.
 NODISCARD enum status backup_resume_record(const struct session *staging, struct backup_plan plan,
                                            struct err *err);
 
 // Checks a spec with --resume that has nothing to continue. NOT_FOUND: it would replace an
-// active-active keyspace. An ordinary one is restored again, as in release 0.3.
+// active-active keyspace. An ordinary one is restored again.
 NODISCARD enum status backup_resume_check_new(const struct session *session,
                                               const struct backup_restore *spec, struct err *err);
 // Checks any spec with --resume. ALREADY_EXISTS: it has begun at another time.

@@ -234,10 +234,6 @@ static enum status send_changes(struct feed *self, struct lc_watch *watch, struc
             }
         }
         if (st != STATUS_OK || changes.resolved <= resolved) { continue; }
-        if (!lc_watch_has_expirations(watch)) {
-            return err_set(err, STATUS_NOT_SUPPORTED,
-                           "a feed requires cluster version 11: run `lightcone cluster upgrade`");
-        }
         resolved = changes.resolved;
     } while (st == STATUS_OK && !wait_is_over(&linger));
     if (!flush(self)) { return STATUS_CANCELLED; }
