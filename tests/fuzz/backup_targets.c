@@ -7,7 +7,7 @@
 #include "dataplane/codec/codec.h"
 #include "tests/fuzz/fuzz.h"
 
-static struct backup_store stores[] = {{.key.size = 0}, {.key.size = BACKUP_KEY_SIZE}};
+static struct store stores[] = {{.key.size = 0}, {.key.size = STORE_KEY_SIZE}};
 
 static int add_text(const char *text, size_t size, void *out) {
     text_add(out, slice_make(text, size));
@@ -50,7 +50,7 @@ static void seed_manifest(const struct fuzz_seeds *seeds) {
 }
 
 static void run_block(struct slice body) {
-    uint8_t head[BACKUP_BLOCK_HEAD_SIZE];
+    uint8_t head[STORE_BLOCK_HEAD_SIZE];
     struct buf block;
     struct buf rows;
     buf_init(&block, TEXT_BUF_MAX);
@@ -59,9 +59,9 @@ static void run_block(struct slice body) {
     text_add(&block, slice_make(head, sizeof(head)));
     text_add(&block, body);
     for (size_t i = 0; i < 2; i++) {
-        struct backup_codec codec = {.compressed = true, .encrypted = i == 1};
-        const enum status st = backup_block_decode(&codec, buf_slice(&block), &rows);
-        ASSERT(rows.size <= (st == STATUS_OK ? BACKUP_BLOCK_SIZE_MAX : 0));
+        struct store_codec codec = {.compressed = true, .encrypted = i == 1};
+        const enum status st = store_block_decode(&codec, buf_slice(&block), &rows);
+        ASSERT(rows.size <= (st == STATUS_OK ? STORE_BLOCK_SIZE_MAX : 0));
     }
     buf_deinit(&block);
     buf_deinit(&rows);
@@ -71,28 +71,28 @@ static void seed_block(const struct fuzz_seeds *seeds) {
     struct buf block;
     buf_init(&block, TEXT_BUF_MAX);
     for (size_t i = 0; i < 2; i++) {
-        struct backup_codec codec = {.compressed = true, .encrypted = i == 1};
-        backup_block_encode(&codec, SLICE_LITERAL("row row row row row row row row row"), &block);
-        fuzz_seed(seeds, slice_make(block.data + BACKUP_BLOCK_HEAD_SIZE,
-                                    block.size - BACKUP_BLOCK_HEAD_SIZE));
+        struct store_codec codec = {.compressed = true, .encrypted = i == 1};
+        store_block_encode(&codec, SLICE_LITERAL("row row row row row row row row row"), &block);
+        fuzz_seed(seeds, slice_make(block.data + STORE_BLOCK_HEAD_SIZE,
+                                    block.size - STORE_BLOCK_HEAD_SIZE));
     }
     buf_deinit(&block);
 }
 
 // A store with one file, whose name is `name`.
 struct one_file {
-    struct backup_store store;  // first
+    struct store store;  // first
     const char *name;
     struct slice contents;
 };
 
-static enum status get_file(struct backup_store *store, struct backup_path path,
-                            struct backup_range range, struct buf *out, struct err *err) {
+static enum status get_file(struct store *store, struct store_path path, struct store_range range,
+                            struct buf *out, struct err *err) {
     (void)path, (void)range, (void)err;
     return buf_append(out, ((struct one_file *)store)->contents);
 }
 
-static enum status list_file(struct backup_store *store, const char *folder, json_t *names,
+static enum status list_file(struct store *store, const char *folder, json_t *names,
                              struct err *err) {
     (void)folder, (void)err;
     (void)json_object_set_new_nocheck(names, ((struct one_file *)store)->name, json_false());
@@ -111,7 +111,7 @@ static void run_log(struct slice in) {
     ASSERT(backup_log_reach(&log, 0) <= log.end);
     backup_segment_writer_init(&writer, &log, 0);
     (void)!backup_segment_read(&log, &writer.segment, NULL, NULL, NULL);
-    backup_block_encode(&writer.codec, in, &writer.part);
+    store_block_encode(&writer.codec, in, &writer.part);
     file.contents = buf_slice(&writer.part);
     (void)!backup_segment_read(&log, &writer.segment, NULL, NULL, NULL);
     backup_segment_writer_deinit(&writer);

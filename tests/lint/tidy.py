@@ -70,7 +70,7 @@ THIRD_PARTY = [
     ("gnutls/", ["api/etcd"]),
     ("curl/", ["api/tools/send/sink", "api/toolkit/store", "tests"]),
     ("librdkafka/", ["api/tools/send/sink", "tests"]),
-    ("zstd.h", ["api/tools/backup/format"]),
+    ("zstd.h", ["api/toolkit/store"]),
     ("expat.h", ["api/toolkit/store"]),
     ("histedit.h", ["api/cli/shell"]),
     ("popt.h", ["api/daemon", "tests"]),

@@ -47,6 +47,16 @@ bool runner_allows_keyspace(uint32_t id) {
     return runner_keyspace() == 0 || runner_keyspace() == id;
 }
 
+uint64_t runner_job(void) {
+    const char *id = getenv(RUNNER_JOB_VARIABLE);
+    return id != NULL ? strtoull(id, NULL, 10) : 0;
+}
+
+const char *runner_region(void) {
+    const char *region = getenv(RUNNER_REGION_VARIABLE);
+    return region != NULL ? region : "";
+}
+
 // One write of less than PIPE_BUF, so that the lines of threads do not mix.
 __attribute__((format(printf, 1, 2))) static void report(const char *format, ...) {
     const char *pipe = getenv(RUNNER_PIPE_VARIABLE);

@@ -22,6 +22,9 @@ bool runner_is_present(void);
 // Returns the only keyspace that the command may read; 0 = any.
 uint32_t runner_keyspace(void);
 bool runner_allows_keyspace(uint32_t id);
+// Without a runner, these return 0 and an empty text.
+uint64_t runner_job(void);
+const char *runner_region(void);
 
 // All work up to this timestamp is durable at the destination.
 void runner_report_position(uint64_t timestamp);

@@ -33,6 +33,10 @@ struct call {
     enum call_freshness freshness;
 };
 
+enum { CALL_RETRY_MS = 60000 };
+// Options of CALL that outlast the loss of a node. The call must be safe to repeat.
+#define CALL_RETRY .may_repeat = true, .retry_ms = CALL_RETRY_MS
+
 // Describes a call, and checks the request's type. Then come `err`, which may be NULL, or
 // designators of other fields.
 #define CALL_OF(Method, message, ...)                                                             \
@@ -116,5 +120,9 @@ Lightcone__V1__MapGetResponse *lookup_map(const struct session *session, struct 
                                           struct err *err);
 // Returns the wanted keyspace's ID, or 0. For an active-active keyspace, that of its first home.
 uint32_t lookup_id(struct lookup lookup, Lightcone__V1__Keyspace *const *keyspaces, size_t count);
+// Sets *out to 0 if no keyspace has the name. A bare name finds the first home. Unlike lc_keyspace,
+// it uses no cache.
+NODISCARD enum status lookup_keyspace(const struct session *session, const char *name,
+                                      uint32_t *out, struct err *err);
 // Returns whether a node, even a stale one, lists the keyspace as deleted.
 bool lookup_is_deleted(const struct session *session, uint32_t id);

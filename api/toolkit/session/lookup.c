@@ -45,6 +45,16 @@ Lightcone__V1__KeyspaceListResponse *lookup_list(const struct session *session,
     return call_try(session, call);
 }
 
+enum status lookup_keyspace(const struct session *session, const char *name, uint32_t *out,
+                            struct err *err) {
+    ARENA_SCOPE;
+    const struct lookup lookup = {name, .retry_ms = CALL_RETRY_MS};
+    const Lightcone__V1__KeyspaceListResponse *list = lookup_list(session, lookup, err);
+    if (list == NULL) { return err->status; }
+    *out = lookup_id(lookup, list->keyspaces, list->n_keyspaces);
+    return STATUS_OK;
+}
+
 Lightcone__V1__MapGetResponse *lookup_map(const struct session *session, struct lookup lookup,
                                           struct err *err) {
     struct call *call = CALL_OF(MapGet, NULL, .err = err, .reason = lookup.reason,

@@ -7,6 +7,7 @@
 #include "api/toolkit/session/call.h"
 #include "api/toolkit/session/fan_out.h"
 #include "api/toolkit/session/json_fields.h"
+#include "api/toolkit/session/operation.h"
 
 #include <inttypes.h>
 
@@ -103,6 +104,25 @@ enum status retain_check_pin(const struct session *session, struct retain_pin_st
     }
     if (st != STATUS_OK || !search.is_lost) { return st; }
     return err_set(err, STATUS_SNAPSHOT_TOO_OLD, RETAIN_PIN_LOST);
+}
+
+enum status retain_set_pin(const struct session *session, struct retain_pin_spec spec,
+                           retain_visit_fn visit, void *ctx, struct err *err) {
+    char by[OPERATION_BY_SIZE];
+    char owner[2 * OPERATION_BY_SIZE];
+    Lightcone__V1__Pin pin = LIGHTCONE__V1__PIN__INIT;
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    operation_name_operator(by);
+    (void)snprintf(owner, sizeof(owner), "%s%s", spec.owner_prefix, by);
+    pin.id = spec.id;
+    pin.at = spec.at;
+    pin.owner = owner;
+    pin.effects = spec.effects;
+    request.keyspace_id = session->keyspace;
+    request.pin = &pin;
+    request.ttl_ms = spec.ttl_ms;
+    request.until_min = spec.until_min;
+    return retain_walk(session, request, visit, ctx, err);
 }
 
 void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {

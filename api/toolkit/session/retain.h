@@ -24,8 +24,8 @@ struct retain_query {
 NODISCARD enum status retain_find(const struct session *session, struct retain_query query,
                                   retain_visit_fn visit, void *ctx, struct err *err);
 
-// The journal is complete only if the pin was never lost, so every renewal passes `until_min`. It
-// also checks first, for nodes that ignore that. This reveals a reset within one epoch too.
+// The journal is complete only if the pin was never lost, so every renewal passes `until_min`. A
+// check before it also reveals a reset within one epoch.
 struct retain_pin_state {
     uint64_t id;
     uint64_t at_min;
@@ -39,6 +39,18 @@ NODISCARD enum status retain_check_pin(const struct session *session, struct ret
 #define RETAIN_PIN_LOST                                                              \
     "the backup's pin has expired, was released, or was lost in an unsafe recovery " \
     "or a reset of the nodes"
+
+struct retain_pin_spec {
+    uint64_t id;
+    uint64_t at;
+    uint64_t ttl_ms;
+    const char *owner_prefix;  // the operator's name follows
+    bool effects;
+    uint64_t until_min;  // as in ShardRetainRequest
+};
+// Sets or renews a pin on every shard.
+NODISCARD enum status retain_set_pin(const struct session *session, struct retain_pin_spec spec,
+                                     retain_visit_fn visit, void *ctx, struct err *err);
 
 // A visitor that raises the uint64_t at ctx to the timestamp of each answer.
 void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard);

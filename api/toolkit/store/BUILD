@@ -7,6 +7,7 @@ lightcone_cc_library(
     hdrs = glob(["*.h"]),
     visibility = ["//api/toolkit:users"],
     deps = [
+        "//api/client",
         "//api/toolkit/base",
         "//api/toolkit/formats",
         "//dataplane/base",
@@ -16,5 +17,6 @@ lightcone_cc_library(
         "//deploy/bazel/sys:expat",
         "//deploy/bazel/sys:jansson",
         "//deploy/bazel/sys:openssl",
+        "//deploy/bazel/sys:zstd",
     ],
 )

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// s3_internal.h - the S3 client behind backup_store_s3.c.
+// s3_internal.h - the S3 client behind store_s3.c.
 // See:        docs/how-to/backup.md; tests/unit/api/toolkit/s3_test.c;
 //             tests/cluster/backup/s3_protocol_test.py
 #pragma once

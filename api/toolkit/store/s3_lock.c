@@ -9,8 +9,8 @@
 // TOKEN is $LIGHTCONE_FENCE, or 0. A holder with a lower token has already lost the lock in the
 // cluster, so nobody waits for its lease, and its late renewal is overwritten.
 #include "api/toolkit/base/text.h"
-#include "api/toolkit/store/backup_store.h"
 #include "api/toolkit/store/s3_internal.h"
+#include "api/toolkit/store/store.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/system_time.h"
@@ -29,7 +29,7 @@ struct s3_lock {
     struct s3_client *client;
     char *target;
     uint64_t lease_s;
-    char owner[BACKUP_SALT_TEXT_SIZE];
+    char owner[STORE_SALT_TEXT_SIZE];
     uint64_t renewals;
     uint64_t token;
     bool held;  // the thread runs, and requests give up early
@@ -138,7 +138,7 @@ enum status s3_lock_acquire(struct s3_config *config, const char *target, struct
     const char *token = getenv("LIGHTCONE_FENCE");
     self->token = token != NULL ? strtoull(token, NULL, 10) : 0;
     self->lease_s = config->lock_s;
-    backup_salt_make(self->owner);
+    store_salt_make(self->owner);
     buf_init(&self->response, TEXT_BUF_MAX);
     (void)sem_init(&self->stop, 0, 0);
     const enum status st = take(self, err);

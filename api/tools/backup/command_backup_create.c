@@ -100,8 +100,8 @@ static const struct args_option options[] = {
     {.name = "rows-only",
      .kind = ARGS_FLAG,
      .help = "omit outbox messages and transaction outcomes"},
-    BACKUP_KEY_OPTION,
-    BACKUP_S3_OPTION,
+    STORE_KEY_OPTION,
+    STORE_S3_OPTION,
 };
 
 const struct cli_command commands_backup_create = {

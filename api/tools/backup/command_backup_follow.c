@@ -7,7 +7,7 @@
 static enum cli_exit run(struct cli *cli) {
     const struct args *args = &cli->args;
     const char *name = args_operand(args, 0);
-    struct backup_store *store = NULL;
+    struct store *store = NULL;
     struct session session;
     struct err err = {0};
     if (args_flag(args, "all") == (name != NULL)) {
@@ -15,7 +15,7 @@ static enum cli_exit run(struct cli *cli) {
     }
     if (!args_has(args, "to")) { return cli_usage(cli, "specify a destination with --to DIR"); }
     if (backup_prune_check_age(cli, "keep") != CLI_OK) { return CLI_USAGE; }
-    if (backup_store_open(args, args_text(args, "to"), true, &store, &err) != STATUS_OK) {
+    if (store_open(args, args_text(args, "to"), true, &store, &err) != STATUS_OK) {
         err_wrap(&err, "cannot use the destination %.80s", args_text(args, "to"));
         return cli_fail_err(cli, &err, NULL);
     }
@@ -62,8 +62,8 @@ static const struct args_option options[] = {
      .kind = ARGS_FLAG,
      .help = "compress the base backups; the change log is always compressed"},
     BACKUP_RATE_OPTION,
-    BACKUP_KEY_OPTION,
-    BACKUP_S3_OPTION,
+    STORE_KEY_OPTION,
+    STORE_S3_OPTION,
 };
 
 const struct cli_command commands_backup_follow = {

@@ -120,8 +120,8 @@ static enum cli_exit run(struct cli *cli) {
 }
 
 static const struct args_option options[] = {
-    BACKUP_KEY_OPTION,
-    BACKUP_S3_OPTION,
+    STORE_KEY_OPTION,
+    STORE_S3_OPTION,
 };
 
 const struct cli_command commands_backup_list = {

@@ -27,8 +27,8 @@ static const struct args_option options[] = {
     {.name = "dry-run",
      .kind = ARGS_FLAG,
      .help = "list the backups that would be removed, without removing them"},
-    BACKUP_KEY_OPTION,
-    BACKUP_S3_OPTION,
+    STORE_KEY_OPTION,
+    STORE_S3_OPTION,
 };
 
 const struct cli_command commands_backup_prune = {

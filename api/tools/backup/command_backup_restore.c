@@ -100,8 +100,8 @@ static bool means_all_homes(const struct args *args, const struct backup_invento
 }
 
 static enum cli_exit restore(struct cli *cli, const struct backup_restore *spec,
-                             const struct backup_manifest *of, struct backup_source *rows,
-                             struct backup_source *records) {
+                             const struct backup_manifest *of, struct store_source *rows,
+                             struct store_source *records) {
     struct backup_restore sourced = *spec;
     sourced.base = backup_inventory_find(spec->inventory, of->id);
     sourced.all_homes = means_all_homes(&cli->args, spec->inventory, of);
@@ -166,14 +166,14 @@ static enum cli_exit restore_log(struct cli *cli, const struct backup_restore *s
 static enum cli_exit restore_backup(struct cli *cli, const struct backup_restore *spec,
                                     const struct backup_manifest *backup, uint64_t at) {
     const struct backup_inventory *inventory = spec->inventory;
-    struct backup_source *rows = NULL;
+    struct store_source *rows = NULL;
     struct err err = {0};
     backup_advise(cli, inventory, backup, at == BACKUP_LATEST);
     if (spec->replays) { return restore_log(cli, spec, backup, at); }
     if (backup_source_open(inventory, backup, &rows, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, "lightcone backup list DIR");
     }
-    struct backup_source *records = backup_records_open(inventory, backup);
+    struct store_source *records = backup_records_open(inventory, backup);
     const enum cli_exit exit =
         restore(cli, spec, backup, rows, backup->records.saved ? records : NULL);
     rows->close(rows);
@@ -559,8 +559,8 @@ static const struct args_option options[] = {
      .help = "with --all: also restore the newest saved access tokens, even if they were revoked "
              "after that"},
     BACKUP_RATE_OPTION,
-    BACKUP_KEY_OPTION,
-    BACKUP_S3_OPTION,
+    STORE_KEY_OPTION,
+    STORE_S3_OPTION,
 };
 
 const struct cli_command commands_backup_restore = {

@@ -83,8 +83,7 @@ static enum status visit_all(struct visit *self, const struct session *session, 
     ARENA_SCOPE;
     self->failed = 0;
     self->is_undecided = false;
-    Lightcone__V1__KeyspaceListResponse *list =
-        CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY);
+    Lightcone__V1__KeyspaceListResponse *list = CALL(session, KeyspaceList, NULL, err, CALL_RETRY);
     if (list == NULL) { return err->status; }
     enum status st = STATUS_OK;
     for (size_t i = 0; i < list->n_keyspaces && st == STATUS_OK; i++) {

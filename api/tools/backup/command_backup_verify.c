@@ -174,8 +174,8 @@ static const struct args_option options[] = {
     {.name = "clean",
      .kind = ARGS_FLAG,
      .help = "remove unfinished backups that no process is writing (in S3, only after a day)"},
-    BACKUP_KEY_OPTION,
-    BACKUP_S3_OPTION,
+    STORE_KEY_OPTION,
+    STORE_S3_OPTION,
 };
 
 const struct cli_command commands_backup_verify = {

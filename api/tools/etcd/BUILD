@@ -13,8 +13,6 @@ lightcone_cc_library(
         "//api/toolkit/base",
         "//api/toolkit/bulk",
         "//api/toolkit/session",
-        "//api/tools/backup/live",
-        "//api/tools/backup/staging",
         "//dataplane/base",
         "//dataplane/shard",
         "//deploy/bazel/sys:protobuf_c",

@@ -4,7 +4,7 @@
 #include "api/toolkit/base/progress.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/bulk/bulk.h"
-#include "api/tools/backup/live/backup_live.h"
+#include "api/toolkit/session/row_scan.h"
 #include "api/tools/etcd/etcd_import_internal.h"
 #include "txn/command/command_meta.h"
 
@@ -93,24 +93,24 @@ enum status etcd_copy_event(struct etcd_copy *self, const Etcdpb__Event *event) 
 
 struct pass {
     struct etcd_copy *copy;
-    struct backup_source *rows;
-    struct backup_row row;  // the first one that is not compared yet
+    struct row_scan rows;
+    const struct lc_row *row;  // the first one that is not compared yet; NULL after the last
     bool indexes;
     uint64_t unfit_count;
     struct progress progress;
 };
 
 static enum status advance(struct pass *self) {
-    return self->rows->next(self->rows, &self->row, self->copy->err);
+    return row_scan_next(&self->rows, &self->row, self->copy->err);
 }
 
 // An empty `end` means all remaining rows.
 static enum status delete_until(struct pass *self, struct slice end) {
     enum status st = STATUS_OK;
-    while (st == STATUS_OK && self->row.key.size > 0 &&
-           (end.size == 0 || slice_compare(self->row.key, end) < 0)) {
+    while (st == STATUS_OK && self->row != NULL &&
+           (end.size == 0 || slice_compare(self->row->key, end) < 0)) {
         self->copy->difference_count++;
-        st = write_row(self->copy, (struct pipeline_row){self->row.key, .deletes = true});
+        st = write_row(self->copy, (struct pipeline_row){self->row->key, .deletes = true});
         if (st == STATUS_OK) { st = advance(self); }
     }
     return st;
@@ -127,8 +127,8 @@ static enum status compare_key(void *ctx, const Etcdpb__KeyValue *kv) {
     const struct pipeline_row row = row_of(copy, kv);
     enum status st = delete_until(self, row.key);
     if (st != STATUS_OK) { return st; }
-    const bool exists = slice_equal(self->row.key, row.key);
-    if (!exists || !slice_equal(self->row.value, row.value)) {
+    const bool exists = self->row != NULL && slice_equal(self->row->key, row.key);
+    if (!exists || !slice_equal(self->row->value, row.value)) {
         copy->difference_count++;
         st = write_row(copy, row);
     }
@@ -141,17 +141,17 @@ static enum status compare_key(void *ctx, const Etcdpb__KeyValue *kv) {
 }
 
 static enum status delete_reserved(struct etcd_copy *self) {
-    struct pass pass = {self,
-                        .rows = backup_live_open(self->session, NULL, COMMAND_RESERVED_PREFIX)};
+    struct pass pass = {.copy = self};
+    row_scan_init(&pass.rows, self->session, COMMAND_RESERVED_PREFIX);
     enum status st = advance(&pass);
     if (st == STATUS_OK) { st = delete_until(&pass, SLICE_EMPTY); }
-    pass.rows->close(pass.rows);
+    row_scan_deinit(&pass.rows);
     return st == STATUS_OK ? etcd_copy_flush(self) : st;
 }
 
 enum status etcd_copy_keys(struct etcd_copy *self, int64_t revision) {
-    struct pass pass = {self, backup_live_open(self->session, NULL, SLICE_EMPTY),
-                        .indexes = revision != 0};
+    struct pass pass = {self, .indexes = revision != 0};
+    row_scan_init(&pass.rows, self->session, SLICE_EMPTY);
     enum status st = etcd_copy_flush(self);
     if (st == STATUS_OK && pass.indexes) { st = delete_reserved(self); }
     self->key_count = self->difference_count = 0;
@@ -162,7 +162,7 @@ enum status etcd_copy_keys(struct etcd_copy *self, int64_t revision) {
     }
     if (st == STATUS_OK) { st = delete_until(&pass, COMMAND_RESERVED_PREFIX); }
     progress_end(&pass.progress);
-    pass.rows->close(pass.rows);
+    row_scan_deinit(&pass.rows);
     if (st == STATUS_OK) { st = etcd_copy_flush(self); }
     if (st != STATUS_OK || pass.unfit_count == 0) { return st; }
     return err_set(self->err, STATUS_FAILED_PRECONDITION,

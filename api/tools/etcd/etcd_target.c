@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// The steps are: fence, rename, (import), lift the fence, rename back. A later run tells from the
-// name and the fence how far an earlier one got. The fence's note is the keyspace's real name.
+// The steps are: fence, rename, (import), lift the fence, rename back. The name and the fence show a
+// later run how far an earlier one got. The fence's note is the keyspace's real name.
 #include "api/tools/etcd/etcd_target.h"
 
 #include "api/etcd/core/etcd_layout.h"
 #include "api/toolkit/base/wait.h"
-#include "api/tools/backup/live/backup_live.h"
+#include "api/toolkit/session/call.h"
+#include "api/toolkit/session/retain.h"
+#include "api/toolkit/session/row_scan.h"
 #include "dataplane/shard/shard_home.h"
 
 #include <inttypes.h>
@@ -22,8 +24,8 @@ void etcd_target_staging_name(const char *name, char out[ETCD_TARGET_NAME_SIZE])
 static enum status find(struct etcd_target *self, struct err *err) {
     uint32_t named = 0;
     uint32_t staged = 0;
-    enum status st = backup_keyspace_id(&self->session, self->name, &named, err);
-    if (st == STATUS_OK) { st = backup_keyspace_id(&self->session, self->staging, &staged, err); }
+    enum status st = lookup_keyspace(&self->session, self->name, &named, err);
+    if (st == STATUS_OK) { st = lookup_keyspace(&self->session, self->staging, &staged, err); }
     if (st != STATUS_OK) { return st; }
     if (named != 0 && staged != 0) {
         HINT(self, "delete one of them with `lightcone keyspace delete`");
@@ -56,11 +58,11 @@ static enum status rename_to(const struct etcd_target *self, const char *name, s
     Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
     request.keyspace = (char *)(name == self->name ? self->staging : self->name);
     request.name = (char *)name;
-    const enum status st = CALL_STATUS(&self->session, KeyspaceAlter, &request, err, BACKUP_RETRY);
+    const enum status st = CALL_STATUS(&self->session, KeyspaceAlter, &request, err, CALL_RETRY);
     uint32_t id = 0;  // a repeated request fails if the first one was applied
     const bool was_applied =
         st != STATUS_OK &&
-        backup_keyspace_id(&self->session, name, &id, &(struct err){0}) == STATUS_OK &&
+        lookup_keyspace(&self->session, name, &id, &(struct err){0}) == STATUS_OK &&
         id == self->session.keyspace;
     return was_applied ? STATUS_OK : st;
 }
@@ -75,14 +77,15 @@ static enum status check_empty(struct etcd_target *self, uint64_t frozen, struct
     uint8_t room[ETCD_RESERVED_KEY_SIZE];
     const struct slice leases =
         shard_user_key(etcd_reserved_key(self->session.keyspace, ETCD_KEY_LEASE, room));
-    struct backup_source *rows = backup_live_open(&self->session, NULL, SLICE_EMPTY);
-    struct backup_row row;
-    enum status st = rows->next(rows, &row, err);
-    while (st == STATUS_OK && row.key.size > 0 && row.version <= frozen) {
-        const bool is_data = etcd_key_is_visible(row.key) || slice_has_prefix(row.key, leases);
-        st = is_data ? refuse_used(self, "is not empty", err) : rows->next(rows, &row, err);
+    struct row_scan rows;
+    const struct lc_row *row = NULL;
+    row_scan_init(&rows, &self->session, SLICE_EMPTY);
+    enum status st = row_scan_next(&rows, &row, err);
+    while (st == STATUS_OK && row != NULL && row->version <= frozen) {
+        const bool is_data = etcd_key_is_visible(row->key) || slice_has_prefix(row->key, leases);
+        st = is_data ? refuse_used(self, "is not empty", err) : row_scan_next(&rows, &row, err);
     }
-    rows->close(rows);
+    row_scan_deinit(&rows);
     return st;
 }
 
@@ -135,7 +138,7 @@ static enum status check_revision(const struct etcd_target *self, int64_t source
     int64_t revision = 0;
     do {
         const Lightcone__V1__NodeShowResponse *node =
-            CALL(&self->session, NodeShow, NULL, err, BACKUP_RETRY);
+            CALL(&self->session, NodeShow, NULL, err, CALL_RETRY);
         if (node == NULL) { return err->status; }
         revision = etcd_revision((struct hlc_ts){node->hlc});
         if (source_revision < revision) { return STATUS_OK; }

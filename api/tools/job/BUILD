@@ -12,6 +12,7 @@ lightcone_cc_library(
         "//api/proto:job",
         "//api/proto:lightcone",
         "//api/toolkit/base",
+        "//api/toolkit/follow",
         "//api/toolkit/session",
         "//api/tools/backup/prune",
         "//api/tools/send/feed",

@@ -5,6 +5,7 @@
 #include "api/toolkit/base/progress.h"
 #include "api/toolkit/base/retry.h"
 #include "api/toolkit/base/wait.h"
+#include "api/toolkit/follow/follower.h"
 #include "api/tools/job/job.h"
 #include "api/tools/send/feed/feed.h"
 #include "dataplane/base/assert.h"
@@ -182,9 +183,7 @@ static enum status serve(struct runner *self, struct err *err) {
             retry_succeed(&retry);
             struct wait pause = wait_start(claim_free_jobs(self, list), TICK_MS);
             while (!interrupt_came() && wait_again(&pause)) {}
-        } else if (strcmp(reason, PROTO_REASON_WRONG_CLUSTER) == 0) {
-            st = STATUS_WRONG_CLUSTER;
-        } else if (retry_is_transient(err->status) || err->status == STATUS_NOT_SUPPORTED) {
+        } else if (!follower_note_cut_off(reason, err) && retry_is_transient(err->status)) {
             retry_pause(&retry, err);
         } else {
             st = err->status;

@@ -5,7 +5,7 @@
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/change_json.h"
 #include "api/toolkit/session/read_options.h"
-#include "api/toolkit/store/backup_store.h"
+#include "api/toolkit/store/store.h"
 #include "api/tools/ledger/ledger.h"
 #include "api/tools/ledger/ledger_internal.h"
 #include "dataplane/base/plural.h"
@@ -383,7 +383,7 @@ const struct cli_command commands_ledger_keygen = {
 static const struct args_option follow_options[] = {
     TEXT_OPTION("to", "LOCATION", "a directory (created if missing) or s3://BUCKET/PREFIX"),
     SIGNING_KEY_OPTION,
-    BACKUP_S3_OPTION,
+    STORE_S3_OPTION,
     TEXT_OPTION("since", "CHECKPOINT",
                 "refuse to continue a ledger that does not extend this checkpoint file"),
     {.name = "interval",
@@ -421,7 +421,7 @@ static const struct args_option verify_options[] = {
     TEXT_OPTION("public-key", "FILE", "the ledger's .pub file"),
     TEXT_OPTION("since", "CHECKPOINT", "also check that the ledger extends this checkpoint file"),
     TEXT_OPTION("live", "KEYSPACE", "also compare the ledger with the keyspace at the last seal"),
-    BACKUP_S3_OPTION,
+    STORE_S3_OPTION,
 };
 
 const struct cli_command commands_ledger_verify = {
@@ -442,7 +442,7 @@ const struct cli_command commands_ledger_verify = {
 
 static const struct args_option prove_options[] = {
     TEXT_OPTION("at", "TIMESTAMP", "prove the key's last record up to this time"),
-    BACKUP_S3_OPTION,
+    STORE_S3_OPTION,
     SESSION_OPTION_LITERAL,
 };
 
@@ -468,7 +468,7 @@ static const struct args_option erase_options[] = {
     {.name = "moved",
      .kind = ARGS_FLAG,
      .help = "LOCATION is not a copy, although its path has changed"},
-    BACKUP_S3_OPTION,
+    STORE_S3_OPTION,
     SESSION_OPTION_LITERAL,
 };
 

@@ -10,7 +10,7 @@
 //   nonce       makes each version unique
 #include "api/toolkit/base/json_text.h"
 #include "api/toolkit/base/wait.h"
-#include "api/toolkit/store/backup_store.h"
+#include "api/toolkit/store/store.h"
 #include "api/tools/ledger/ledger_internal.h"
 #include "dataplane/base/mem.h"
 
@@ -40,12 +40,12 @@ enum conditions {
 
 struct bucket {
     struct ledger_store store;  // first
-    struct backup_store *s3;
+    struct store *s3;
     enum ledger_role role;
-    char id[BACKUP_SALT_TEXT_SIZE];
-    json_t *state;                      // of `checkpoint.next`
-    char version[BACKUP_VERSION_SIZE];  // likewise; empty if it does not exist
-    struct err no_turn;                 // OK while this process has the turn
+    char id[STORE_SALT_TEXT_SIZE];
+    json_t *state;                     // of `checkpoint.next`
+    char version[STORE_VERSION_SIZE];  // likewise; empty if it does not exist
+    struct err no_turn;                // OK while this process has the turn
     bool has_claimed;
     bool has_probed;
     enum conditions conditions;
@@ -59,8 +59,8 @@ struct bucket {
     struct buf text;
 };
 
-static struct backup_path object(const char *path) {
-    return (struct backup_path){"", path};
+static struct store_path object(const char *path) {
+    return (struct store_path){"", path};
 }
 
 // Reads the start of an object. Its version is then in self->s3.
@@ -68,25 +68,25 @@ static enum status get(struct bucket *self, const char *path, size_t size, struc
                        struct err *err) {
     buf_reset(out);
     const enum status st =
-        self->s3->get(self->s3, object(path), (struct backup_range){0, size}, out, err);
+        self->s3->get(self->s3, object(path), (struct store_range){0, size}, out, err);
     return st == STATUS_NOT_FOUND ? err_set(err, st, "%s: no such object", path) : st;
 }
 
-static enum status get_version(struct bucket *self, const char *path, char out[BACKUP_VERSION_SIZE],
+static enum status get_version(struct bucket *self, const char *path, char out[STORE_VERSION_SIZE],
                                struct err *err) {
     struct buf byte;
     buf_init(&byte, TEXT_BUF_MAX);
     const enum status st = get(self, path, 1, &byte, err);
     buf_deinit(&byte);
-    (void)snprintf(out, BACKUP_VERSION_SIZE, "%s", st == STATUS_OK ? self->s3->version : "");
+    (void)snprintf(out, STORE_VERSION_SIZE, "%s", st == STATUS_OK ? self->s3->version : "");
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
 }
 
 static enum status put_if(struct bucket *self, const char *path, struct slice bytes,
                           const char *version, struct err *err) {
-    char unquoted[BACKUP_VERSION_SIZE];
+    char unquoted[STORE_VERSION_SIZE];
     if (self->conditions == CONDITIONS_NONE) {
-        return backup_store_put(self->s3, object(path), bytes, err);
+        return store_put(self->s3, object(path), bytes, err);
     }
     if (self->conditions == CONDITIONS_UNQUOTED && version[0] == '"') {
         (void)snprintf(unquoted, sizeof(unquoted), "%.*s", (int)strcspn(version + 1, "\""),
@@ -102,7 +102,7 @@ static enum status load_state(struct bucket *self, struct err *err) {
     const enum status st =
         get(self, LEDGER_NEXT_CHECKPOINT, LEDGER_NOTE_SIZE_MAX, &self->text, err);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) { return st; }
-    (void)snprintf(self->version, BACKUP_VERSION_SIZE, "%s",
+    (void)snprintf(self->version, STORE_VERSION_SIZE, "%s",
                    st == STATUS_OK ? self->s3->version : "");
     json_decref(self->state);
     self->state = json_loadb((const char *)self->text.data, self->text.size, 0, NULL);
@@ -124,7 +124,7 @@ static enum status turn_status(const struct bucket *self, struct err *err) {
 
 static enum status confirm(struct ledger_store *store, struct err *err) {
     struct bucket *self = (struct bucket *)store;
-    char version[BACKUP_VERSION_SIZE];
+    char version[STORE_VERSION_SIZE];
     if (self->no_turn.status != STATUS_OK || self->has_mark) { return turn_status(self, err); }
     enum status st = get_version(self, LEDGER_NEXT_CHECKPOINT, version, &self->no_turn);
     if (st == STATUS_OK && strcmp(version, self->version) != 0) { st = lose_turn(self); }
@@ -134,8 +134,8 @@ static enum status confirm(struct ledger_store *store, struct err *err) {
 
 // Sets a member of the state, and takes ownership of the value. A failure ends the turn.
 static enum status save(struct bucket *self, const char *name, json_t *value, struct err *err) {
-    char nonce[BACKUP_SALT_TEXT_SIZE];
-    backup_salt_make(nonce);
+    char nonce[STORE_SALT_TEXT_SIZE];
+    store_salt_make(nonce);
     (void)json_object_set_new(self->state, name, value);
     cli_json_string(self->state, "nonce", nonce);
     if (self->no_turn.status != STATUS_OK) { return turn_status(self, err); }
@@ -149,7 +149,7 @@ static enum status save(struct bucket *self, const char *name, json_t *value, st
             st = lose_turn(self);
         }
     }
-    if (st == STATUS_OK) { memcpy(self->version, self->s3->version, BACKUP_VERSION_SIZE); }
+    if (st == STATUS_OK) { memcpy(self->version, self->s3->version, STORE_VERSION_SIZE); }
     self->no_turn.status = st;
     return turn_status(self, err);
 }
@@ -160,10 +160,10 @@ static enum status save(struct bucket *self, const char *name, json_t *value, st
 // A mark never expires, because its writer may only be frozen. A writer that needs none still
 // respects it: the service may have gained conditions, which the marked writer does not send.
 static enum status exclude_others(struct bucket *self, struct err *err) {
-    const struct backup_path mark = {WRITERS_FOLDER, self->id};
+    const struct store_path mark = {WRITERS_FOLDER, self->id};
     json_t *names = json_object();
     enum status st =
-        self->has_mark ? backup_store_put(self->s3, mark, SLICE_LITERAL("\n"), err) : STATUS_OK;
+        self->has_mark ? store_put(self->s3, mark, SLICE_LITERAL("\n"), err) : STATUS_OK;
     if (st == STATUS_OK) { st = self->s3->list(self->s3, WRITERS_FOLDER, names, err); }
     (void)json_object_del(names, self->id);
     if (st == STATUS_OK && json_object_size(names) > 0) {
@@ -179,8 +179,8 @@ static enum status exclude_others(struct bucket *self, struct err *err) {
 // Finds the form in which a true condition holds. NOT_SUPPORTED: there is none. Writers must agree
 // on that, so a failure counts only if no other probe has changed the ETag meanwhile.
 static enum status choose_conditions(struct bucket *self, struct err *err) {
-    char version[BACKUP_VERSION_SIZE];
-    char later[BACKUP_VERSION_SIZE];
+    char version[STORE_VERSION_SIZE];
+    char later[STORE_VERSION_SIZE];
     for (int attempt = 0; attempt < PUT_ATTEMPTS; attempt++) {
         enum status st = get_version(self, PROBE, version, err);
         self->conditions = CONDITIONS_STANDARD;
@@ -222,8 +222,8 @@ static enum status probe(struct bucket *self, struct err *err) {
 }
 
 static enum status find_erase(struct bucket *self, bool *out, struct err *err) {
-    char version[BACKUP_VERSION_SIZE];
-    const enum status st = get_version(self, ERASE_FOLDER "/" BACKUP_LOCK_FILE, version, err);
+    char version[STORE_VERSION_SIZE];
+    const enum status st = get_version(self, ERASE_FOLDER "/" STORE_LOCK_FILE, version, err);
     *out = version[0] != '\0';
     return st;
 }
@@ -245,7 +245,7 @@ static enum status await_erase(struct bucket *self, struct err *err) {
             return err_set(err, STATUS_UNAVAILABLE, "`ledger erase` is writing the ledger");
         }
         if (st == STATUS_OK) {
-            st = self->s3->remove(self->s3, (struct backup_path){ERASE_FOLDER, ""}, err);
+            st = self->s3->remove(self->s3, (struct store_path){ERASE_FOLDER, ""}, err);
         }
         if (st != STATUS_OK) { return st; }
     }
@@ -340,8 +340,8 @@ static enum status read_file(struct ledger_store *store, const char *path, struc
 }
 
 static void prefetch(struct ledger_store *store, const char *path) {
-    (void)backup_store_prefetch(((struct bucket *)store)->s3, object(path),
-                                (struct backup_range){0, LEDGER_TILE_SIZE_MAX});
+    (void)store_prefetch(((struct bucket *)store)->s3, object(path),
+                         (struct store_range){0, LEDGER_TILE_SIZE_MAX});
 }
 
 // A writer also sees the file that its predecessor may still be uploading, and so discards it.
@@ -358,7 +358,7 @@ static enum status replace(struct ledger_store *store, const char *path, struct 
                            struct err *err) {
     struct bucket *self = (struct bucket *)store;
     for (int attempt = 0; attempt < PUT_ATTEMPTS; attempt++) {
-        char version[BACKUP_VERSION_SIZE];
+        char version[STORE_VERSION_SIZE];
         enum status st = turn_status(self, err);
         if (st == STATUS_OK) { st = get_version(self, path, version, err); }
         if (st == STATUS_OK) { st = confirm(store, err); }
@@ -386,16 +386,16 @@ static enum status append(struct ledger_store *store, uint64_t file, size_t offs
 
 // A DELETE would let a late upload through, and could itself arrive after the name is reused.
 static enum status discard(struct ledger_store *store, const char *path, struct err *err) {
-    char nonce[BACKUP_SALT_TEXT_SIZE];
-    char line[2 * BACKUP_SALT_TEXT_SIZE];
-    backup_salt_make(nonce);
+    char nonce[STORE_SALT_TEXT_SIZE];
+    char line[2 * STORE_SALT_TEXT_SIZE];
+    store_salt_make(nonce);
     (void)snprintf(line, sizeof(line), "{\"unused\":\"%s\"}\n", nonce);
     return replace(store, path, slice_from_string(line), err);
 }
 
 static enum status start_upload(struct bucket *self, const char *path, struct slice bytes,
                                 struct err *err) {
-    struct backup_store *s3 = self->s3;
+    struct store *s3 = self->s3;
     if (self->conditions != CONDITIONS_NONE) {
         s3->upload_new(s3, object(path), bytes);
         return STATUS_OK;
@@ -413,7 +413,7 @@ static enum status start_upload(struct bucket *self, const char *path, struct sl
 // Tiles are usually new. Only those that an earlier writer left need to be replaced one by one.
 static enum status upload_tiles(struct ledger_store *store, struct err *err) {
     struct bucket *self = (struct bucket *)store;
-    struct backup_store *s3 = self->s3;
+    struct store *s3 = self->s3;
     const size_t count = self->tile_count;
     size_t pending = 0;
     self->tile_count = 0;
@@ -448,13 +448,13 @@ static bool is_any(const void *ctx, const char *name) {
 // Tiles beyond the checkpoint stay until they are replaced, since their names will be reused.
 static enum status clean_tiles(struct ledger_store *store, const char *folder, uint64_t count,
                                struct err *err) {
-    struct backup_store *s3 = ((struct bucket *)store)->s3;
+    struct store *s3 = ((struct bucket *)store)->s3;
     (void)count;
     if (strcmp(folder, LEDGER_TILES) == 0) { return STATUS_OK; }
     json_t *names = json_object();
     enum status st = s3->list(s3, folder, names, err);
     if (st == STATUS_OK) {
-        st = backup_store_remove_if(s3, folder, names, (struct backup_filter){is_any, NULL}, err);
+        st = store_remove_if(s3, folder, names, (struct store_filter){is_any, NULL}, err);
     }
     json_decref(names);
     return st;
@@ -474,7 +474,7 @@ static enum status publish(struct ledger_store *store, struct slice note, struct
 static void close_bucket(struct ledger_store *store) {
     struct bucket *self = (struct bucket *)store;
     if (self->has_mark) {
-        (void)self->s3->remove(self->s3, (struct backup_path){WRITERS_FOLDER, self->id},
+        (void)self->s3->remove(self->s3, (struct store_path){WRITERS_FOLDER, self->id},
                                &(struct err){0});
     }
     self->s3->close(self->s3);
@@ -509,8 +509,8 @@ static const struct ledger_store operations = {.read = read_file,
 
 enum status ledger_bucket_open(const char *url, const char *config, enum ledger_role role,
                                struct ledger_store **out, struct err *err) {
-    struct backup_store *s3 = NULL;
-    enum status st = backup_store_s3(url + strlen(LEDGER_S3), config, &s3, err);
+    struct store *s3 = NULL;
+    enum status st = store_s3(url + strlen(LEDGER_S3), config, &s3, err);
     if (st != STATUS_OK) { return st; }
     struct bucket *self = mem_alloc(sizeof(*self));
     *self = (struct bucket){operations, s3, role, .state = json_object()};
@@ -521,7 +521,7 @@ enum status ledger_bucket_open(const char *url, const char *config, enum ledger_
     // A replica at another endpoint may have the same URL.
     (void)snprintf(self->store.path, sizeof(self->store.path), "%.*s at %s", (int)size, url,
                    s3->endpoint);
-    backup_salt_make(self->id);
+    store_salt_make(self->id);
     (void)lose_turn(self);
     buf_init(&self->text, TEXT_BUF_MAX);
     for (size_t i = 0; i < TILES_MAX; i++) {

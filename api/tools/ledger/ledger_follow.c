@@ -172,9 +172,8 @@ static enum status add_changes(struct follower *self, struct lc_watch *watch, st
 }
 
 static bool should_seal(const struct follower *self, struct lc_watch *watch, bool is_due) {
-    const bool is_refreshing = (is_due || self->last != 0) && lc_watch_refresh(watch);
-    return can_seal(self) &&
-           ((is_due && !is_refreshing) || (self->last != 0 && self->resolved >= self->last));
+    const struct follower_interval interval = {self->resolved, self->last, is_due};
+    return follower_should_save(watch, interval) && can_seal(self);
 }
 
 static enum status fill_interval(struct follower *self, struct lc_watch *watch,

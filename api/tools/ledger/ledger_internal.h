@@ -4,8 +4,8 @@
 //             docs/how-to/ledger.md
 #pragma once
 
+#include "api/toolkit/follow/follower.h"
 #include "api/toolkit/session/change_json.h"
-#include "api/toolkit/session/follower.h"
 #include "api/toolkit/session/session.h"
 #include "api/tools/ledger/ledger.h"
 #include "dataplane/shard/shard.h"

@@ -1,19 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
-#include "api/tools/backup/format/backup_format.h"
-#include "api/tools/backup/live/backup_live.h"
+#include "api/toolkit/store/store_rows.h"
 #include "api/tools/ledger/ledger_internal.h"
 
 enum { SORT_SIZE = 32 << 20, PIN_TTL_MS = 6 * 3600 * 1000 };
+static const struct store_key NO_KEY;
 
 struct comparison {
     struct ledger_live *live;
     struct ledger_source source;
     uint64_t at;
-    struct backup_manifest plain;  // tells the sorter not to compress or encrypt
-    struct backup_sort *sort;
-    struct backup_source *sorted;
+    struct store_sort *sort;
+    struct store_source *sorted;
     struct buf text;
 };
 
@@ -32,15 +31,15 @@ static struct ledger_hash digest(struct comparison *self, const json_t *record) 
 static enum status add_record(void *ctx, const struct ledger_reader *at, struct err *err) {
     struct comparison *self = ctx;
     if (at->entry.kind == LEDGER_START) {
-        struct backup_source *earlier = backup_sort_finish(self->sort, NULL, 0);
+        struct store_source *earlier = store_sort_finish(self->sort, NULL, 0);
         earlier->close(earlier);
-        self->sort = backup_sort_create(&self->plain, SORT_SIZE);
+        self->sort = store_sort_create(&NO_KEY, false, SORT_SIZE);
     }
     if (!ledger_kind_has_key(at->entry.kind)) { return STATUS_OK; }
     const struct ledger_hash hash = digest(self, at->record.json);
-    const struct backup_row row = {buf_slice(&at->record.key), slice_make(&hash, sizeof(hash)),
-                                   at->entry.timestamp, .gone = at->entry.kind == LEDGER_DELETE};
-    return backup_sort_add(self->sort, &row, err);
+    const struct store_row row = {buf_slice(&at->record.key), slice_make(&hash, sizeof(hash)),
+                                  at->entry.timestamp, .gone = at->entry.kind == LEDGER_DELETE};
+    return store_sort_add(self->sort, &row, err);
 }
 
 static enum status differs(struct comparison *self, struct slice key, const char *how,
@@ -53,7 +52,7 @@ static enum status differs(struct comparison *self, struct slice key, const char
 // `row` is NULL after the last one.
 static enum status compare_row(void *ctx, const struct lc_row *row, struct err *err) {
     struct comparison *self = ctx;
-    struct backup_row own;
+    struct store_row own;
     const enum status st = self->sorted->next(self->sorted, &own, err);
     if (st != STATUS_OK || (row == NULL && own.key.size == 0)) { return st; }
     if (row == NULL || (own.key.size > 0 && slice_compare(own.key, row->key) < 0)) {
@@ -124,20 +123,20 @@ static enum status find_seal(struct comparison *self, struct ledger_tree *tree, 
 enum status ledger_live_verify(struct ledger_live *live, struct ledger_tree *tree,
                                const struct ledger_key *key, struct ledger_report *report,
                                struct err *err) {
-    struct comparison self = {.live = live, .plain = {.store = &(struct backup_store){0}}};
+    struct comparison self = {.live = live};
     struct err ignored = {0};
     enum status st = find_seal(&self, tree, err);
     if (st != STATUS_OK) { return st; }
     // The id is fixed, so that interrupted runs do not use up the shards' pins.
-    const struct backup_pin_spec pin = {ledger_pin_id(key) ^ 4, self.at, PIN_TTL_MS,
+    const struct retain_pin_spec pin = {ledger_pin_id(key) ^ 4, self.at, PIN_TTL_MS,
                                         .owner_prefix = LEDGER_PIN_OWNER " verify by "};
-    (void)!backup_set_pin(live->session, pin, NULL, NULL, &ignored);
+    (void)!retain_set_pin(live->session, pin, NULL, NULL, &ignored);
     buf_init(&self.text, TEXT_BUF_MAX);
-    self.sort = backup_sort_create(&self.plain, SORT_SIZE);
+    self.sort = store_sort_create(&NO_KEY, false, SORT_SIZE);
     *report = (struct ledger_report){.visit = add_record, .ctx = &self};
     st = ledger_verify(tree, key, report, err);
     report->ctx = NULL;
-    self.sorted = backup_sort_finish(self.sort, NULL, self.at);
+    self.sorted = store_sort_finish(self.sort, NULL, self.at);
     if (st == STATUS_OK) { st = compare(&self, report, err); }
     self.sorted->close(self.sorted);
     buf_deinit(&self.text);

@@ -5,7 +5,6 @@
 // it lasted, such as volume snapshots.
 #include "api/toolkit/base/retry.h"
 #include "api/toolkit/session/call.h"
-#include "api/tools/backup/live/backup_live.h"
 #include "api/tools/ledger/ledger.h"
 #include "api/tools/ledger/ledger_internal.h"
 #include "dataplane/codec/codec.h"
@@ -140,14 +139,10 @@ enum status ledger_pin_set(struct follower_record *record, const struct ledger_w
     return st;
 }
 
-// Only a new pin waits for an in-place restore, so a temporary one finds the timestamp.
 enum status ledger_pin_snapshot(struct follower_record *record, const struct ledger_writer *writer,
                                 uint64_t *out_at, struct err *err) {
-    const struct session *session = record->session;
-    const struct backup_pin_spec probe = {
-        .id = record->id ^ 2, .ttl_ms = 1, .owner_prefix = LEDGER_PIN_OWNER " "};
     *out_at = 0;
-    enum status st = ledger_pin_set(record, writer, 0, &(uint64_t){0}, err);
-    if (st == STATUS_OK) { st = backup_set_pin(session, probe, retain_note_present, out_at, err); }
-    return st == STATUS_OK ? retain_release(session, probe.id, err) : st;
+    const enum status st = ledger_pin_set(record, writer, 0, &(uint64_t){0}, err);
+    if (st != STATUS_OK) { return st; }
+    return follower_find_start(record->session, record->id ^ 2, LEDGER_PIN_OWNER " ", out_at, err);
 }

@@ -7,6 +7,7 @@ lightcone_cc_library(
     visibility = ["//api/tools:users"],
     deps = [
         "//api/toolkit/base",
+        "//api/toolkit/follow",
         "//api/toolkit/session",
         "//api/tools/send/sink",
         "//dataplane/base",

@@ -33,7 +33,7 @@ void backup_alert_follow(const struct session *session, uint64_t pin, uint64_t s
 
 // --- After a swap
 
-static enum status release_if_own(const struct session *session, struct backup_store *store,
+static enum status release_if_own(const struct session *session, struct store *store,
                                   const char *cluster_id, uint64_t id, struct err *err) {
     struct backup_manifest replaced = {.store = store,
                                        .keyspace_id = command_backup_predecessor(id)};
@@ -46,7 +46,7 @@ static enum status release_if_own(const struct session *session, struct backup_s
 }
 
 // Listing a log is slow, so it happens only when the inherited statuses have changed.
-void backup_alert_take_over(const struct session *session, struct backup_store *store,
+void backup_alert_take_over(const struct session *session, struct store *store,
                             const char *cluster_id, uint64_t *foreign) {
     ARENA_SCOPE;
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
@@ -90,8 +90,7 @@ static bool is_named(const struct cli *cli, const struct session *session, uint3
 enum status backup_alert_expect(struct cli *cli, const struct session *session, struct err *err) {
     ARENA_SCOPE;
     if (!args_has(&cli->args, "alert-after")) { return STATUS_OK; }
-    Lightcone__V1__KeyspaceListResponse *list =
-        CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY);
+    Lightcone__V1__KeyspaceListResponse *list = CALL(session, KeyspaceList, NULL, err, CALL_RETRY);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];

@@ -79,7 +79,7 @@ static enum status pin_one(struct saving *self, size_t place, uint64_t at, uint6
     // A deleted keyspace would still take a pin.
     enum status st = at != 0 ? backup_describe(&session, &moment, &self->err) : STATUS_OK;
     if (moment.recovered_at > at) {
-        st = err_set(&self->err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RECOVERED);
+        st = err_set(&self->err, STATUS_SNAPSHOT_TOO_OLD, FOLLOWER_RECOVERED);
     }
     if (st == STATUS_OK) { st = backup_missing_probe(&session, until_ns, &self->err); }
     if (st == STATUS_OK) { st = backup_keep_pin(&session, &moment, &self->err); }

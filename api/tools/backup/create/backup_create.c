@@ -29,8 +29,8 @@ struct creating {
     struct backup_manifest *backup;
     bool owns_pin;
     struct backup_writer *writer;
-    struct backup_source *parent;  // NULL for a full backup
-    struct backup_row old;         // at which the parent stands
+    struct store_source *parent;  // NULL for a full backup
+    struct store_row old;         // at which the parent stands
     struct err *err;
 };
 
@@ -157,7 +157,7 @@ static enum status discard(struct creating *self, const struct backup_manifest *
 
 static enum status check_resumable(const struct backup_manifest *backup, struct err *err) {
     return backup->recovered_at > backup->timestamp
-               ? err_set(err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RECOVERED)
+               ? err_set(err, STATUS_SNAPSHOT_TOO_OLD, FOLLOWER_RECOVERED)
                : backup_legacy_check_records(backup, err);
 }
 
@@ -254,14 +254,14 @@ static enum status write_gone(struct creating *self, struct slice key) {
     enum status st = STATUS_OK;
     while (st == STATUS_OK && self->old.key.size > 0 &&
            (key.size == 0 || slice_compare(self->old.key, key) < 0)) {
-        const struct backup_row gone = {.key = self->old.key, .gone = true};
+        const struct store_row gone = {.key = self->old.key, .gone = true};
         st = backup_writer_add(self->writer, &gone, self->err);
         if (st == STATUS_OK) { st = step_parent(self); }
     }
     return st;
 }
 
-static enum status write_row(struct creating *self, const struct backup_row *row) {
+static enum status write_row(struct creating *self, const struct store_row *row) {
     backup_row_digest(&self->backup->state, row);
     self->backup->ending_rows += row->expires_at != 0;
     if (!slice_equal(self->old.key, row->key)) {
@@ -291,14 +291,14 @@ static enum status copy(struct creating *self) {
     struct backup_manifest moment = {.timestamp = self->backup->timestamp,
                                      .pin = self->owns_pin ? self->backup->pin : 0,
                                      .definition = self->backup->definition};
-    struct backup_source *live =
+    struct store_source *live =
         backup_live_open(self->spec->session, &moment, bytes_slice(self->backup->last_key));
     struct backup_throttle throttle = {.rate = self->spec->rate};
     struct progress progress;
     progress_init(&progress, self->cli, "rows");
     enum status st = open_parent(self);
     while (st == STATUS_OK) {
-        struct backup_row row;
+        struct store_row row;
         st = live->next(live, &row, self->err);
         if (st == STATUS_OK) { st = write_gone(self, row.key); }
         if (st != STATUS_OK || row.key.size == 0) { break; }
@@ -338,14 +338,14 @@ static enum status copy_records(struct creating *self, struct backup_manifest *v
     uint64_t last = 0;
     *out_valid = inherited == 0;
     self->backup->records.outcomes_after = inherited != 0 ? inherited - 1 : 0;
-    struct backup_source *live = backup_records_of(self->spec->session, self->backup);
+    struct store_source *live = backup_records_of(self->spec->session, self->backup);
     struct backup_writer *writer = backup_writer_create(view, self->spec->object_size);
     struct backup_throttle throttle = {.rate = self->spec->rate};
     struct progress progress;
     enum status st = STATUS_OK;
     progress_init(&progress, self->cli, "records");
     while (st == STATUS_OK) {
-        struct backup_row row;
+        struct store_row row;
         st = live->next(live, &row, self->err);
         if (st != STATUS_OK || row.key.size == 0) { break; }
         const bool is_outcome = !backup_record_is_message(&row);
@@ -470,7 +470,7 @@ const char *backup_create_hint(enum status failure) {
 
 // --- Record keyspaces. A manifest has the id of its keyspace, and with it the mode.
 
-static enum status take_definition(void *ctx, enum backup_entry kind, const struct backup_row *row,
+static enum status take_definition(void *ctx, enum backup_entry kind, const struct store_row *row,
                                    struct err *err) {
     json_t **definition = ctx;
     (void)err;

@@ -74,7 +74,7 @@ NODISCARD enum status backup_check_log_end(const struct backup_log *log,
 void backup_alert_follow(const struct session *session, uint64_t pin, uint64_t saved);
 // Ends the alerts that the session's keyspace has inherited from logs in this store. A failure is
 // ignored likewise. *foreign starts as 0, and remembers the alerts of other stores between calls.
-void backup_alert_take_over(const struct session *session, struct backup_store *store,
+void backup_alert_take_over(const struct session *session, struct store *store,
                             const char *cluster_id, uint64_t *foreign);
 
 // Both do nothing without --alert-after, and apply to the session's keyspace, or to all if it has

@@ -73,12 +73,12 @@ static void add_change(struct segment *self, const struct lc_row *row) {
     if (row->key.size > 0) {
         self->has_changes = true;
         backup_segment_add(&self->writer, BACKUP_ENTRY_ROW,
-                           &(struct backup_row){row->key, row->value, row->version, row->type,
-                                                !row->found, lc_row_expires_at(row),
-                                                lc_row_is_stock(row), state});
+                           &(struct store_row){row->key, row->value, row->version, row->type,
+                                               !row->found, lc_row_expires_at(row),
+                                               lc_row_is_stock(row), state});
     } else if (self->saves_state) {
         backup_segment_add(&self->writer, BACKUP_ENTRY_PROGRESS,
-                           &(struct backup_row){BACKUP_ENTRY_KEY, state, .version = row->version});
+                           &(struct store_row){BACKUP_ENTRY_KEY, state, .version = row->version});
     }
 }
 
@@ -99,9 +99,9 @@ static enum status add_changes(struct segment *self, struct lc_watch *watch, str
 
 static enum status add_records(void *ctx, const struct fan_range *range, struct err *err) {
     struct segment *self = ctx;
-    struct backup_source *records =
+    struct store_source *records =
         backup_records_changed(self->follow->session, range, self->follow->saved, self->resolved);
-    struct backup_row row;
+    struct store_row row;
     enum status st = STATUS_OK;
     while ((st = records->next(records, &row, err)) == STATUS_OK && row.key.size > 0) {
         (void)pthread_mutex_lock(range->lock);
@@ -121,9 +121,9 @@ static void add_fences(void *ctx, const Lightcone__V1__ShardRetainResponse *shar
             shard->fences[i]->before != 0 ? shard->fences[i]->before : UINT64_MAX;
         if (until <= self->follow->saved) { continue; }
         backup_segment_add(&self->writer, BACKUP_ENTRY_FENCE,
-                           &(struct backup_row){.key = BACKUP_ENTRY_KEY,
-                                                .version = shard->fences[i]->after + 1,
-                                                .expires_at = until});
+                           &(struct store_row){.key = BACKUP_ENTRY_KEY,
+                                               .version = shard->fences[i]->after + 1,
+                                               .expires_at = until});
     }
 }
 
@@ -145,7 +145,7 @@ static enum status add_settings(struct segment *self, struct err *err) {
     self->deleted = st == STATUS_NOT_FOUND;
     if (self->deleted) { st = backup_definition_read_deleted(follow->session, &now, err); }
     if (st == STATUS_OK && now.recovered_at > follow->base) {
-        st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RECOVERED);
+        st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, FOLLOWER_RECOVERED);
     }
     if (st == STATUS_OK) {
         backup_stale_mark(follow->session, now.definition, now.map_version, stale_ns);
@@ -163,8 +163,8 @@ static enum status add_settings(struct segment *self, struct err *err) {
         if (self->saves_state) { cli_json_bool(settings, "home_state", true); }
         char *text = json_dumps(settings, JSON_COMPACT);
         backup_segment_add(&self->writer, BACKUP_ENTRY_SETTINGS,
-                           &(struct backup_row){BACKUP_ENTRY_KEY, slice_from_string(text),
-                                                .version = self->resolved});
+                           &(struct store_row){BACKUP_ENTRY_KEY, slice_from_string(text),
+                                               .version = self->resolved});
         free(text);  // lint: allow allocation: json_dumps uses malloc
         json_decref(settings);
     }
@@ -215,14 +215,13 @@ static enum status finish(struct segment *self, struct err *err) {
 
 struct schedule {
     uint64_t due_ns;
-    uint64_t last;  // the timestamp at which to stop; UINT64_MAX until that is asked for
+    uint64_t last;  // the timestamp at which to stop; 0 until that is asked for
 };
 
 static enum status choose_last(struct backup_follow *follow, struct schedule *schedule,
                                struct err *err) {
     ARENA_SCOPE;
     const struct follower_position position = saved_position(follow);
-    schedule->last = 0;
     return explain(
         follower_claim(&follow->record, &position, retain_note_present, &schedule->last, err), err);
 }
@@ -230,10 +229,9 @@ static enum status choose_last(struct backup_follow *follow, struct schedule *sc
 // The watch does not see messages, so even an idle one must reach the present in every interval.
 static bool is_complete(const struct segment *self, struct lc_watch *watch,
                         const struct schedule *schedule) {
-    const bool is_due = progress_now_ns() >= schedule->due_ns;
-    const bool is_refreshing = (is_due || schedule->last != UINT64_MAX) && lc_watch_refresh(watch);
-    return self->resolved > self->follow->saved &&
-           (self->resolved >= schedule->last || (is_due && !is_refreshing));
+    const struct follower_interval interval = {self->resolved, schedule->last,
+                                               progress_now_ns() >= schedule->due_ns};
+    return follower_should_save(watch, interval) && self->resolved > self->follow->saved;
 }
 
 static enum status write_segment(struct backup_follow *follow, struct lc_watch *watch,
@@ -249,8 +247,8 @@ static enum status write_segment(struct backup_follow *follow, struct lc_watch *
     }
     backup_segment_writer_init(&self.writer, follow->log, follow->saved);
     while (st == STATUS_OK && !is_complete(&self, watch, schedule)) {
-        st = follow->stopping && schedule->last == UINT64_MAX ? choose_last(follow, schedule, err)
-                                                              : add_changes(&self, watch, err);
+        st = follow->stopping && schedule->last == 0 ? choose_last(follow, schedule, err)
+                                                     : add_changes(&self, watch, err);
     }
     schedule->due_ns = progress_now_ns() + follow->interval_ns;
     if (st == STATUS_OK) { st = finish(&self, err); }
@@ -266,12 +264,12 @@ enum status backup_follow_run(struct backup_follow *self, bool (*goes_on)(void *
     struct lc_watch *watch =
         lc_watch_open_with(self->session->client, &options,
                            LC_WATCH_ALLOW_DELETED | LC_WATCH_HOME_STATE | LC_WATCH_LAZY);
-    struct schedule schedule = {.last = UINT64_MAX};
+    struct schedule schedule = {0};
     enum status st = STATUS_OK;
     self->advanced_ns = progress_now_ns();
     do {
         st = write_segment(self, watch, &schedule, err);
-        self->stopped = st == STATUS_OK && self->saved >= schedule.last;
+        self->stopped = st == STATUS_OK && schedule.last != 0 && self->saved >= schedule.last;
     } while (st == STATUS_OK && !self->stopped && (self->stopping || goes_on(ctx)));
     lc_watch_close(watch);
     return st;

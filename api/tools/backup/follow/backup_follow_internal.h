@@ -4,7 +4,7 @@
 #pragma once
 
 #include "api/toolkit/base/retry.h"
-#include "api/toolkit/session/follower.h"
+#include "api/toolkit/follow/follower.h"
 #include "api/toolkit/session/session.h"
 #include "api/tools/backup/create/backup_create.h"
 #include "api/tools/backup/format/backup_format.h"
@@ -22,7 +22,7 @@
 struct backup_recorder {
     // Set by the caller, as is the initial value of `lock`.
     const struct session *session;
-    struct backup_store *store;
+    struct store *store;
     const char *cluster_id;
     uint64_t check_interval_ns;  // how often to check that the store still has the last snapshots
     atomic_bool is_foreign;      // read-only: another cluster has responded
@@ -142,8 +142,7 @@ void backup_shared_learn(struct backup_shared *self, const struct backup_invento
 // Returns whether no retry can help.
 bool backup_follow_is_fatal(enum status st);
 // Locks a folder against other followers. FAILED_PRECONDITION: one has it.
-NODISCARD enum status backup_follow_lock(struct backup_store *store, const char *folder,
-                                         struct err *err);
+NODISCARD enum status backup_follow_lock(struct store *store, const char *folder, struct err *err);
 // Takes a base backup, with the command's options added to the spec.
 NODISCARD enum status backup_follow_create(struct cli *cli, struct backup_create spec,
                                            struct err *err);
@@ -161,7 +160,7 @@ struct backup_follower {
     // Private.
     struct backup_shared *shared;
     struct session session;
-    struct backup_store *store;  // apart from an inventory's, because each holds only one lock
+    struct store *store;  // apart from an inventory's, because each holds only one lock
     struct backup_log log;
     struct retry retry;
     uint64_t dead_end;     // the log cannot continue from this timestamp, or from below it

@@ -66,10 +66,10 @@ static json_t *foreign_folders(const struct backup_follower *self) {
     return foreign;
 }
 
-static enum status open_store(const struct backup_follower *self, struct backup_store **out,
+static enum status open_store(const struct backup_follower *self, struct store **out,
                               struct err *err) {
     const struct args *args = &self->follow.cli->args;
-    return backup_store_open(args, args_text(args, "to"), true, out, err);
+    return store_open(args, args_text(args, "to"), true, out, err);
 }
 
 static enum status open_inventory(const struct backup_follower *self, struct backup_inventory *out,
@@ -84,8 +84,7 @@ static enum status open_inventory(const struct backup_follower *self, struct bac
     return st;
 }
 
-static struct backup_manifest subject_in(const struct backup_follower *self,
-                                         struct backup_store *store) {
+static struct backup_manifest subject_in(const struct backup_follower *self, struct store *store) {
     struct backup_manifest subject = {.store = store, .keyspace_id = self->session.keyspace};
     memcpy(subject.cluster_id, self->shared->cluster_id, sizeof(subject.cluster_id));
     return subject;
@@ -212,8 +211,7 @@ static enum status take_backup(struct backup_follower *self,
     return is_locked ? STATUS_SNAPSHOT_TOO_OLD : st;
 }
 
-// Only a new pin waits until no in-place restore is in progress, so a temporary one finds the
-// present. The log's own pin is never released, since that would also end the alert.
+// The log's own pin is never released, since that would also end the alert.
 // It moves past a dead end at once, or the next process would find it renewed and continue there.
 static enum status pin_again(struct backup_follower *self, uint64_t *out_present) {
     const uint64_t at = self->dead_end != 0 ? self->dead_end + 1 : 0;
@@ -221,13 +219,10 @@ static enum status pin_again(struct backup_follower *self, uint64_t *out_present
     if (st == STATUS_SNAPSHOT_TOO_OLD) {
         st = backup_follow_pin(&self->follow, 0, out_present, &self->err);
     }
-    const struct backup_pin_spec probe = {.id = backup_pin_alias(self->log.pin, *out_present),
-                                          .ttl_ms = 1,
-                                          .owner_prefix = SHARD_FOLLOW_PIN_OWNER};
     if (st == STATUS_OK) {
-        st = backup_set_pin(&self->session, probe, retain_note_present, out_present, &self->err);
+        st = follower_find_start(&self->session, backup_pin_alias(self->log.pin, *out_present),
+                                 SHARD_FOLLOW_PIN_OWNER, out_present, &self->err);
     }
-    if (st == STATUS_OK) { st = retain_release(&self->session, probe.id, &self->err); }
     if (st == STATUS_OK && self->first_base == 0) { self->first_base = *out_present; }
     backup_alert_follow(&self->session, self->log.pin,
                         self->log.end != 0 ? self->log.end : self->first_base);
@@ -306,7 +301,7 @@ static enum status refuse_writer(const char *folder, struct err *err) {
 
 // A frozen process keeps its locks on a directory, so a job relies on its runner's lock instead.
 // Overlapping segments are harmless.
-enum status backup_follow_lock(struct backup_store *store, const char *folder, struct err *err) {
+enum status backup_follow_lock(struct store *store, const char *folder, struct err *err) {
     const enum status st = store->lock(store, folder, err);
     if (st != STATUS_FAILED_PRECONDITION) { return st; }
     return runner_is_present() && !store->advisory_locks ? STATUS_OK : refuse_writer(folder, err);

@@ -18,7 +18,6 @@
 
 #include <inttypes.h>
 #include <signal.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -48,8 +47,8 @@ struct followers {
     const char *name;  // NULL = all
     struct worker *workers;
     struct backup_keeper keeper;
-    struct backup_store *lock;  // with --all, holds the lock of the destination
-    bool is_standby;            // another process has that
+    struct store *lock;  // with --all, holds the lock of the destination
+    bool is_standby;     // another process has that
     struct retry retry;
     json_t *deletions;  // by deletion_key: when to try to complete the log; INT64_MAX = never
     json_t *permitted;  // the last list of keyspaces whose data may be in the runner's region
@@ -267,17 +266,13 @@ static void complete_logs(struct followers *self, const json_t *keyspaces) {
 // The runner would notice a restricted keyspace only after its backup had begun.
 static enum status check_region(struct followers *self, json_t *keyspaces, struct err *err) {
     ARENA_SCOPE;
-    const char *id = getenv(RUNNER_JOB_VARIABLE);
-    const char *region = getenv(RUNNER_REGION_VARIABLE);
-    if (id == NULL || region == NULL || json_equal(keyspaces, self->permitted)) {
-        return STATUS_OK;
-    }
+    if (runner_job() == 0 || json_equal(keyspaces, self->permitted)) { return STATUS_OK; }
     const Lightcone__V1__JobListResponse *list =
         CALL(&self->shared.session, JobList, NULL, err, .freshness = CALL_PREFERS_FRESH);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_jobs; i++) {
-        if (list->jobs[i]->id == strtoull(id, NULL, 10) &&
-            proto_job_may_run_in(list->jobs[i], region)) {
+        if (list->jobs[i]->id == runner_job() &&
+            proto_job_may_run_in(list->jobs[i], runner_region())) {
             json_decref(self->permitted);
             self->permitted = json_incref(keyspaces);
             return STATUS_OK;
@@ -345,7 +340,7 @@ static enum status lock_destination(struct followers *self, struct err *err) {
     char folder[BACKUP_NAME_SIZE];
     (void)snprintf(folder, sizeof(folder), "follow.%s", self->shared.cluster_id);
     enum status st = self->lock == NULL
-                         ? backup_store_open(args, args_text(args, "to"), true, &self->lock, err)
+                         ? store_open(args, args_text(args, "to"), true, &self->lock, err)
                          : STATUS_OK;
     if (st == STATUS_OK) { st = backup_follow_lock(self->lock, folder, err); }
     self->is_standby = st == STATUS_FAILED_PRECONDITION;
@@ -474,8 +469,8 @@ static void abandon(const struct followers *self, enum cli_exit exit) {
     _exit((int)exit);
 }
 
-enum cli_exit backup_followers_run(struct cli *cli, struct lc_client *client,
-                                   struct backup_store *store, const char *name) {
+enum cli_exit backup_followers_run(struct cli *cli, struct lc_client *client, struct store *store,
+                                   const char *name) {
     const struct args *args = &cli->args;
     struct followers self = {
         .shared = {cli,

@@ -7,9 +7,9 @@
 #pragma once
 
 #include "api/toolkit/session/session.h"
-#include "api/toolkit/store/backup_store.h"
+#include "api/toolkit/store/store.h"
 
 // Follows whichever keyspace has the name, or all of them for NULL, until an interrupt or a fatal
 // error. Reports the result. It ends the process if a follower is still busy by then.
-enum cli_exit backup_followers_run(struct cli *cli, struct lc_client *client,
-                                   struct backup_store *store, const char *name);
+enum cli_exit backup_followers_run(struct cli *cli, struct lc_client *client, struct store *store,
+                                   const char *name);

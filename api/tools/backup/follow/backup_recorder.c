@@ -48,13 +48,12 @@ static enum status ask_moment(struct backup_recorder *self, struct moment *out, 
     char reason[REASON_SIZE] = "";
     Lightcone__V1__ClusterStatusResponse *status =
         CALL(self->session, ClusterStatus, NULL, err, .reason = reason);
-    if (status == NULL && strstr(err->message, PROTO_RESET_MESSAGE) != NULL) {
+    if (status == NULL && follower_was_reset(err)) {
         self->was_reset = true;
         return err_set(err, STATUS_UNAVAILABLE, BACKUP_RESET);
     }
     if (status == NULL) {
-        return strcmp(reason, PROTO_REASON_WRONG_CLUSTER) == 0 ? refuse_cluster(self, err)
-                                                               : err->status;
+        return follower_note_cut_off(reason, err) ? refuse_cluster(self, err) : err->status;
     }
     *out = (struct moment){status->hlc, status->catalog_version, status->catalog_leader != 0};
     const enum status st =

@@ -16,7 +16,6 @@ lightcone_cc_library(
         "//dataplane/hlc",
         "//dataplane/shard",
         "//deploy/bazel/sys:openssl",
-        "//deploy/bazel/sys:zstd",
         "//txn/command",
     ],
 )

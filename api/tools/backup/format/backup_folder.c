@@ -16,14 +16,14 @@ static bool is_like(const void *ctx, const char *name) {
     return fnmatch(ctx, name, 0) == 0;
 }
 
-static enum status remove_like(struct backup_store *store, struct backup_path pattern,
-                               json_t *names, struct err *err) {
-    return backup_store_remove_if(store, pattern.folder, names,
-                                  (struct backup_filter){is_like, pattern.file}, err);
+static enum status remove_like(struct store *store, struct store_path pattern, json_t *names,
+                               struct err *err) {
+    return store_remove_if(store, pattern.folder, names,
+                           (struct store_filter){is_like, pattern.file}, err);
 }
 
 enum status backup_folder_lock(const struct backup_manifest *backup, struct err *err) {
-    struct backup_store *store = backup->store;
+    struct store *store = backup->store;
     json_t *names = json_object();
     enum status st = store->lock != NULL ? store->lock(store, backup->folder, err) : STATUS_OK;
     if (st == STATUS_OK) { st = store->list(store, backup->folder, names, err); }
@@ -31,7 +31,7 @@ enum status backup_folder_lock(const struct backup_manifest *backup, struct err 
         st = err_set(err, STATUS_FAILED_PRECONDITION, "backup %s has just finished", backup->id);
     }
     if (st == STATUS_OK) {
-        st = remove_like(store, (struct backup_path){backup->folder, PARTIAL_FILES}, names, err);
+        st = remove_like(store, (struct store_path){backup->folder, PARTIAL_FILES}, names, err);
     }
     json_decref(names);
     return st;
@@ -66,9 +66,9 @@ enum status backup_folder_probe(const struct backup_manifest *backup, struct err
     enum status st = backup_folder_check(backup, err);
     for (size_t i = 0; i < backup->object_count && st == STATUS_OK; i++) {
         if (i > 0 && i + 1 < backup->object_count) { continue; }
-        const struct backup_path path = {backup->folder,
-                                         backup_object_name(&backup->objects[i], i, name)};
-        st = backup->store->get(backup->store, path, (struct backup_range){0, 1}, &byte, err);
+        const struct store_path path = {backup->folder,
+                                        backup_object_name(&backup->objects[i], i, name)};
+        st = backup->store->get(backup->store, path, (struct store_range){0, 1}, &byte, err);
         if (st == STATUS_NOT_FOUND) {
             st = err_set(err, STATUS_CORRUPT, "backup %s: object %s is missing", backup->id, name);
         }
@@ -78,31 +78,31 @@ enum status backup_folder_probe(const struct backup_manifest *backup, struct err
 }
 
 enum status backup_folder_set_verified(const struct backup_manifest *backup, struct err *err) {
-    const struct backup_path path = {backup->folder, VERIFIED_FILE};
-    return backup_store_put(backup->store, path, SLICE_EMPTY, err);
+    const struct store_path path = {backup->folder, VERIFIED_FILE};
+    return store_put(backup->store, path, SLICE_EMPTY, err);
 }
 
 enum status backup_folder_is_verified(const struct backup_manifest *backup, bool *out,
                                       struct err *err) {
-    const struct backup_path path = {backup->folder, VERIFIED_FILE};
-    return backup_store_has(backup->store, path, out, err);
+    const struct store_path path = {backup->folder, VERIFIED_FILE};
+    return store_has(backup->store, path, out, err);
 }
 
-enum status backup_folder_mark(struct backup_store *store, const char *folder, struct err *err) {
-    return backup_store_put(store, (struct backup_path){folder, MARK_FILE}, SLICE_EMPTY, err);
+enum status backup_folder_mark(struct store *store, const char *folder, struct err *err) {
+    return store_put(store, (struct store_path){folder, MARK_FILE}, SLICE_EMPTY, err);
 }
 
 // Looks in the opposite order to a sweep, so that one cannot slip between the two steps.
 enum status backup_folder_stays(const struct backup_manifest *backup, bool *out, struct err *err) {
-    struct backup_path path = {backup->folder, MARK_FILE};
+    struct store_path path = {backup->folder, MARK_FILE};
     bool marked = false;
     *out = false;
-    const enum status st = backup_store_has(backup->store, path, &marked, err);
+    const enum status st = store_has(backup->store, path, &marked, err);
     path.file = BACKUP_MANIFEST_FILE;
-    return st == STATUS_OK && !marked ? backup_store_has(backup->store, path, out, err) : st;
+    return st == STATUS_OK && !marked ? store_has(backup->store, path, out, err) : st;
 }
 
-enum status backup_folder_sweep(struct backup_store *store, const char *folder, struct err *err) {
+enum status backup_folder_sweep(struct store *store, const char *folder, struct err *err) {
     static const char *const order[] = {VERIFIED_FILE, BACKUP_PROGRESS_FILE, BACKUP_MANIFEST_FILE,
                                         "[0-9]*.rows", "[0-9]*.records",     PARTIAL_FILES,
                                         MARK_FILE};
@@ -110,9 +110,9 @@ enum status backup_folder_sweep(struct backup_store *store, const char *folder, 
     enum status st = store->list(store, folder, names, err);
     if (json_object_get(names, MARK_FILE) != NULL) {
         for (size_t i = 0; i < sizeof(order) / sizeof(order[0]) && st == STATUS_OK; i++) {
-            st = remove_like(store, (struct backup_path){folder, order[i]}, names, err);
+            st = remove_like(store, (struct store_path){folder, order[i]}, names, err);
         }
-        if (st == STATUS_OK) { st = store->remove(store, (struct backup_path){folder, ""}, err); }
+        if (st == STATUS_OK) { st = store->remove(store, (struct store_path){folder, ""}, err); }
     }
     json_decref(names);
     return st;

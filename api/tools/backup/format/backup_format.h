@@ -7,7 +7,7 @@
 
 #include "api/client/lightcone.h"
 #include "api/toolkit/formats/digest.h"
-#include "api/toolkit/store/backup_store.h"
+#include "api/toolkit/store/store_rows.h"
 #include "dataplane/codec/codec.h"
 
 #include <openssl/evp.h>
@@ -28,15 +28,15 @@ json_t *backup_json_from_bytes(struct slice bytes);
 uint64_t backup_json_number(const json_t *object, const char *name);
 struct bytes *backup_json_bytes(const json_t *string);
 const char *backup_json_text(const json_t *object, const char *name);
-void backup_json_salt(const json_t *object, char out[BACKUP_SALT_TEXT_SIZE]);
+void backup_json_salt(const json_t *object, char out[STORE_SALT_TEXT_SIZE]);
 
 // Replaces `out` with the contents of a file, and drops the object. An encrypted file decodes only
 // under the same `context`.
-void backup_json_encode(const struct backup_key *key, const char *context, json_t *object,
+void backup_json_encode(const struct store_key *key, const char *context, json_t *object,
                         struct buf *out);
 // The caller drops *out, whatever the status. CORRUPT, NOT_SUPPORTED. FAILED_PRECONDITION: the key,
 // or the lack of one, does not fit.
-NODISCARD enum status backup_json_decode(const struct backup_key *key, const char *context,
+NODISCARD enum status backup_json_decode(const struct store_key *key, const char *context,
                                          struct slice text, json_t **out, struct err *err);
 
 // --- What one backup consists of.
@@ -60,7 +60,7 @@ struct backup_object {
     uint64_t size;
     uint64_t rows;
     char sha256[BACKUP_SHA256_TEXT_SIZE];
-    char salt[BACKUP_SALT_TEXT_SIZE];  // empty before format 3
+    char salt[STORE_SALT_TEXT_SIZE];  // empty before format 3
     bool of_records;
 };
 
@@ -75,7 +75,7 @@ struct backup_records {
 };
 
 struct backup_manifest {
-    struct backup_store *store;
+    struct store *store;
     char folder[NAME_MAX + 1];
     bool finished;
     bool salted;  // format 3
@@ -149,14 +149,12 @@ NODISCARD enum status backup_folder_set_verified(const struct backup_manifest *b
 NODISCARD enum status backup_folder_is_verified(const struct backup_manifest *backup, bool *out,
                                                 struct err *err);
 
-NODISCARD enum status backup_folder_mark(struct backup_store *store, const char *folder,
-                                         struct err *err);
+NODISCARD enum status backup_folder_mark(struct store *store, const char *folder, struct err *err);
 // Tells whether a finished backup still exists, and is not marked.
 NODISCARD enum status backup_folder_stays(const struct backup_manifest *backup, bool *out,
                                           struct err *err);
 // Removes a folder if it is marked. Files of other names stay, and the folder with them.
-NODISCARD enum status backup_folder_sweep(struct backup_store *store, const char *folder,
-                                          struct err *err);
+NODISCARD enum status backup_folder_sweep(struct store *store, const char *folder, struct err *err);
 // Marks and sweeps.
 NODISCARD enum status backup_folder_remove(const struct backup_manifest *backup, struct err *err);
 // Removes an unfinished backup, unless a process may be writing it.
@@ -169,7 +167,7 @@ NODISCARD enum status backup_folder_clean(struct cli *cli, const struct backup_m
 //             the status.
 
 struct backup_inventory {
-    struct backup_store *store;
+    struct store *store;
     struct backup_manifest *items;
     size_t count;
     json_t *others;              // an array of the folders that have no manifest
@@ -184,7 +182,7 @@ struct backup_inventory {
     const json_t *skipped;
 };
 
-// Opens the store as backup_store_open does, and reads its manifests.
+// Opens the store as store_open does, and reads its manifests.
 NODISCARD enum status backup_inventory_open(const struct args *args, const char *location,
                                             bool create, struct backup_inventory *out,
                                             struct err *err);
@@ -209,38 +207,19 @@ uint64_t backup_folder_time(const char *folder, enum status why);
 
 enum { BACKUP_CHAIN_MAX = 256 };
 
-struct backup_row {
-    struct slice key;  // empty behind the last row
-    struct slice value;
-    uint64_t version;
-    enum lc_merge_type type;  // 0 = a plain value
-    bool gone;                // in an incremental backup: its parent has the key
-    uint64_t expires_at;      // 0 = never
-    bool stock;               // of an active-active keyspace; its type is LC_COUNTER
-    // In a home: the version's CRDT metadata. Sources also yield `gone` rows that have any.
-    struct slice state;
-};
-
 // Adds key, type, value and end. Versions are left out: a restore gives rows new ones.
 // Ignores a row that is gone.
-void backup_row_digest(struct digest *digest, const struct backup_row *row);
+void backup_row_digest(struct digest *digest, const struct store_row *row);
 // Compares what the digest covers, and `stock`, which older backups lack.
-bool backup_rows_equal(const struct backup_row *a, const struct backup_row *b);
+bool backup_rows_equal(const struct store_row *a, const struct store_row *b);
 bool backup_digests_equal(const struct digest *a, const struct digest *b);
-
-// The rows of a keyspace at one timestamp.
-struct backup_source {
-    enum status (*next)(struct backup_source *self, struct backup_row *out, struct err *err);
-    void (*rewind)(struct backup_source *self);  // to the first row of the keyspace
-    void (*close)(struct backup_source *self);
-};
 
 // Opens the state that a backup and its parents hold. NOT_FOUND: a parent is missing.
 NODISCARD enum status backup_source_open(const struct backup_inventory *inventory,
                                          const struct backup_manifest *backup,
-                                         struct backup_source **out, struct err *err);
+                                         struct store_source **out, struct err *err);
 // Reads all rows for their digest, and closes the source.
-NODISCARD enum status backup_source_drain(struct cli *cli, struct backup_source *source,
+NODISCARD enum status backup_source_drain(struct cli *cli, struct store_source *source,
                                           struct digest *out, struct err *err);
 // Returns the last full backup of the keyspace up to this one of the inventory, or else this one.
 const struct backup_manifest *backup_inventory_last_full(const struct backup_inventory *self,
@@ -253,49 +232,18 @@ struct backup_writer;
 // Goes on behind the objects that the manifest has.
 struct backup_writer *backup_writer_create(struct backup_manifest *manifest, uint64_t object_size);
 // The manifest's `state` covers all up to this row: a full object is recorded with it.
-NODISCARD enum status backup_writer_add(struct backup_writer *self, const struct backup_row *row,
+NODISCARD enum status backup_writer_add(struct backup_writer *self, const struct store_row *row,
                                         struct err *err);
 // Writes the last object and the MANIFEST. A view of records gets only its objects written.
 NODISCARD enum status backup_writer_finish(struct backup_writer *self, struct err *err);
 // Drops an object that is not full.
 void backup_writer_destroy(struct backup_writer *self);
 
-// --- The layout of an object, for its writer and its reader.
-// Invariants: an object is a run of blocks, and a block a run of whole rows.
+// --- One object, for its writer and its reader. store_rows.h has its layout.
 
-// block: u32 size | u32 CRC32C of the object's salt and the body | body        little-endian
-// body:  rows, in format 3 optionally compressed and then encrypted
-// row:   u8 type, or BACKUP_GONE | slice key | varint version | slice value | varint end
-//        The end is there only when the type has the bit BACKUP_ENDS.
-//        A home's row may be preceded by: u8 BACKUP_STATE | slice state
-enum {
-    BACKUP_BLOCK_HEAD_SIZE = 8,
-    BACKUP_BLOCK_SIZE = 256 << 10,  // a block ends with the row that reaches it
-    BACKUP_BLOCK_SIZE_MAX = 32 << 20,
-    BACKUP_STOCK = 32,  // added to the type
-    BACKUP_ENDS = 64,
-    BACKUP_STATE = 254,
-    BACKUP_GONE = 255,
-};
-
-// Appends a row.
-void backup_row_encode(struct buf *out, const struct backup_row *row);
-// Fails the reader if the row is invalid.
-void backup_row_decode(struct codec_reader *r, struct backup_row *out);
-
-// Encodes or decodes the blocks of one object, in their order.
-struct backup_codec {
-    bool compressed;
-    bool encrypted;
-    uint32_t crc;  // of the salt
-    struct backup_cipher cipher;
-};
-void backup_codec_init(struct backup_codec *self, const struct backup_manifest *backup,
-                       size_t place, const char *salt);
-// Both replace the contents of `out`. A block includes its head. CORRUPT.
-void backup_block_encode(struct backup_codec *self, struct slice rows, struct buf *out);
-NODISCARD enum status backup_block_decode(struct backup_codec *self, struct slice block,
-                                          struct buf *out);
+// Prepares to encode or decode the object at this place in the manifest's list.
+void backup_object_codec(const struct backup_manifest *backup, size_t place, const char *salt,
+                         struct store_codec *out);
 
 // The SHA-256 of an object. All zero at first.
 struct backup_sum {
@@ -305,23 +253,6 @@ void backup_sum_add(struct backup_sum *self, struct slice bytes);
 // Starts over afterwards.
 void backup_sum_end(struct backup_sum *self, char out[BACKUP_SHA256_TEXT_SIZE]);
 void backup_sum_deinit(struct backup_sum *self);
-
-// --- Sorts changes by key in bounded memory, and lays them over a backup's rows.
-// Invariants: of each key the highest version wins, and among equal ones the last that was added.
-//             The temporary file has no name, and is encrypted if the backup is.
-// Ownership:  rows are copied. A sorter borrows the manifest.
-// See:        tests/unit/api/tools/backup_sort_test.c
-
-struct backup_sort;
-
-// Rows beyond `memory_size` bytes go to a file in $TMPDIR, or else /var/tmp.
-struct backup_sort *backup_sort_create(const struct backup_manifest *backup, size_t memory_size);
-NODISCARD enum status backup_sort_add(struct backup_sort *self, const struct backup_row *row,
-                                      struct err *err);
-// Returns the rows that exist and have not expired at `at`. The result owns the sorter and `base`,
-// which is sorted and may be NULL. Closing it is the only way to destroy a sorter.
-struct backup_source *backup_sort_finish(struct backup_sort *self, struct backup_source *base,
-                                         uint64_t at);
 
 // --- The segments that `backup follow` has written for one keyspace of one cluster.
 // Invariants: a segment has every change in (from, to]. Segments may overlap, and continue any
@@ -335,14 +266,14 @@ struct backup_segment {
     uint64_t from;
     uint64_t to;  // 0 = unfinished
     uint32_t last_part;
-    char salt[BACKUP_SALT_TEXT_SIZE];
+    char salt[STORE_SALT_TEXT_SIZE];
 };
 // Returns the file of one part. Only the last has `to` in its name, and completes the segment.
 const char *backup_segment_name(const struct backup_segment *self, uint32_t part,
                                 char out[BACKUP_LOG_NAME_SIZE]);
 
 struct backup_log {
-    struct backup_store *store;
+    struct store *store;
     char folder[BACKUP_LOG_NAME_SIZE];
     struct backup_segment *segments;  // ordered by `from`
     size_t count;
@@ -385,7 +316,7 @@ NODISCARD enum status backup_log_remove(const struct backup_log *self, struct er
 // Invariants: a read succeeds only if the segment is complete and has its original name.
 // Ownership:  the log is borrowed. A visitor borrows the row.
 
-// By value in files. Each entry is a backup_row.
+// By value in files. Each entry is a store_row.
 enum backup_entry {
     BACKUP_ENTRY_ROW,
     BACKUP_ENTRY_RECORD,    // see backup_live.h
@@ -404,7 +335,7 @@ struct backup_segment_writer {
     struct backup_segment segment;
     // Private.
     const struct backup_log *log;
-    struct backup_codec codec;
+    struct store_codec codec;
     uint32_t crc;
     struct buf block;
     struct buf part;
@@ -413,13 +344,13 @@ void backup_segment_writer_init(struct backup_segment_writer *self, const struct
                                 uint64_t from);
 void backup_segment_writer_deinit(struct backup_segment_writer *self);
 void backup_segment_add(struct backup_segment_writer *self, enum backup_entry kind,
-                        const struct backup_row *row);
+                        const struct store_row *row);
 // Makes the segment durable.
 NODISCARD enum status backup_segment_finish(struct backup_segment_writer *self, uint64_t to,
                                             struct err *err);
 
 typedef enum status (*backup_entry_fn)(void *ctx, enum backup_entry kind,
-                                       const struct backup_row *row, struct err *err);
+                                       const struct store_row *row, struct err *err);
 // Visits all entries but END. What it has shown is void if it fails. `visit` may be NULL.
 NODISCARD enum status backup_segment_read(const struct backup_log *log,
                                           const struct backup_segment *segment,
@@ -463,7 +394,7 @@ NODISCARD enum status backup_log_reader_read(struct backup_log_reader *self,
 #define BACKUP_HISTORY_ACCESS "access"  // settings, grants and tokens, as in a CLUSTER file
 
 struct backup_history {
-    struct backup_store *store;
+    struct store *store;
     const char *cluster_id;
     const char *kind;
 };

@@ -5,6 +5,7 @@
 // The folder has no manifest, so older releases ignore it.
 #include "api/toolkit/base/text.h"
 #include "api/tools/backup/format/backup_format.h"
+#include "dataplane/base/mem.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -17,12 +18,12 @@ struct place {
     char file[BACKUP_NAME_SIZE];
 };
 
-static struct backup_path path_of(const struct backup_history *self, uint64_t timestamp,
-                                  struct place *out) {
+static struct store_path path_of(const struct backup_history *self, uint64_t timestamp,
+                                 struct place *out) {
     (void)snprintf(out->folder, sizeof(out->folder), BACKUP_HISTORY_PREFIX "%.*s",
                    (int)strspn(self->cluster_id, "0123456789abcdef"), self->cluster_id);
     (void)snprintf(out->file, sizeof(out->file), "%s-%016" PRIx64, self->kind, timestamp);
-    return (struct backup_path){out->folder, out->file};
+    return (struct store_path){out->folder, out->file};
 }
 
 // Returns 0 for a file of another kind, or a half-written one.
@@ -65,8 +66,8 @@ static enum status read_snapshot(const struct backup_history *self, uint64_t tim
                                  json_t **out, struct err *err) {
     if (timestamp == 0) { return STATUS_OK; }
     struct place place;
-    const struct backup_path path = path_of(self, timestamp, &place);
-    const struct backup_range all = {0, BACKUP_JSON_SIZE_MAX};
+    const struct store_path path = path_of(self, timestamp, &place);
+    const struct store_range all = {0, BACKUP_JSON_SIZE_MAX};
     json_t *snapshot = NULL;
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
@@ -150,20 +151,32 @@ enum status backup_history_visit(const struct backup_history *self,
     return st;
 }
 
+static int by_time(const void *left, const void *right) {
+    const uint64_t a = *(const uint64_t *)left;
+    const uint64_t b = *(const uint64_t *)right;
+    return (a > b) - (a < b);
+}
+
 // Release 0.5 trims the oldest snapshots without their markers.
 enum status backup_history_verify(const struct backup_history *self, struct err *err) {
     json_t *files = json_object();
     enum status st = list(self, files, err);
+    uint64_t *times = mem_alloc_array(json_object_size(files) + 1, sizeof(*times));
+    size_t count = 0;
+    for (void *it = json_object_iter(files); it != NULL; it = json_object_iter_next(files, it)) {
+        times[count++] = time_of_either(self, json_object_iter_key(it));
+    }
+    qsort(times, count, sizeof(*times), by_time);
     bool has_earlier = false;
-    for (uint64_t time = neighbors_of(self, files, 0).after; time != 0 && st == STATUS_OK;) {
-        const uint64_t next = neighbors_of(self, files, time).after;
+    for (size_t i = 0; i < count && st == STATUS_OK; i++) {
+        if (times[i] == times[i + 1]) { continue; }  // a snapshot and its marker
         json_t *snapshot = NULL;
-        st = read_snapshot(self, time, &snapshot, err);
-        if (st == STATUS_NOT_FOUND && !has_earlier && next != 0) { st = STATUS_OK; }
+        st = read_snapshot(self, times[i], &snapshot, err);
+        if (st == STATUS_NOT_FOUND && !has_earlier && i + 1 < count) { st = STATUS_OK; }
         has_earlier |= snapshot != NULL;
         json_decref(snapshot);
-        time = next;
     }
+    mem_free(times);
     json_decref(files);
     return st;
 }
@@ -179,10 +192,9 @@ const json_t *backup_history_entry(const json_t *keyspaces, uint32_t id) {
 // Only locking creates a folder. Followers share this one, so another may have the lock.
 enum status backup_history_write(const struct backup_history *self, const json_t *snapshot,
                                  struct err *err) {
-    struct backup_store *store = self->store;
+    struct store *store = self->store;
     struct place place;
-    const struct backup_path path =
-        path_of(self, backup_json_number(snapshot, "timestamp"), &place);
+    const struct store_path path = path_of(self, backup_json_number(snapshot, "timestamp"), &place);
     json_t *object = json_deep_copy(snapshot);
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
@@ -190,15 +202,15 @@ enum status backup_history_write(const struct backup_history *self, const json_t
     cli_json_string(object, "id", path.folder);
     cli_json_string(object, "cluster_id", self->cluster_id);
     backup_json_encode(&store->key, path.file, object, &text);
-    enum status st = backup_store_put(store, path, buf_slice(&text), err);
+    enum status st = store_put(store, path, buf_slice(&text), err);
     if (st == STATUS_IO && store->lock(store, path.folder, err) != STATUS_IO) {
-        st = backup_store_put(store, path, buf_slice(&text), err);
+        st = store_put(store, path, buf_slice(&text), err);
     }
     buf_deinit(&text);
     if (st != STATUS_OK) { return st; }
     char marker[sizeof(MARKER_PREFIX) + BACKUP_NAME_SIZE];
     (void)snprintf(marker, sizeof(marker), MARKER_PREFIX "%s", path.file);
-    return backup_store_put(store, (struct backup_path){path.folder, marker}, SLICE_EMPTY, err);
+    return store_put(store, (struct store_path){path.folder, marker}, SLICE_EMPTY, err);
 }
 
 struct trim {
@@ -219,8 +231,8 @@ enum status backup_history_trim(const struct backup_history *self, uint64_t unti
     enum status st = list(self, files, err);
     const struct trim trim = {self, neighbors_of(self, files, until).before};
     if (st == STATUS_OK) {
-        st = backup_store_remove_if(self->store, path_of(self, 0, &place).folder, files,
-                                    (struct backup_filter){is_trimmed, &trim}, err);
+        st = store_remove_if(self->store, path_of(self, 0, &place).folder, files,
+                             (struct store_filter){is_trimmed, &trim}, err);
     }
     json_decref(files);
     return st;

@@ -94,11 +94,11 @@ static bool may_be_backup(const struct backup_inventory *self, void *entry) {
 
 // Returns the first entry whose manifest the store has no memory for.
 static void *prefetch_manifests(struct backup_inventory *self, json_t *names, void *it) {
-    const struct backup_range range = {0, MANIFEST_PREFETCH_SIZE};
+    const struct store_range range = {0, MANIFEST_PREFETCH_SIZE};
     for (; it != NULL; it = json_object_iter_next(names, it)) {
-        const struct backup_path path = {json_object_iter_key(it), BACKUP_MANIFEST_FILE};
+        const struct store_path path = {json_object_iter_key(it), BACKUP_MANIFEST_FILE};
         if (may_be_backup(self, it) && !is_log(path.folder) &&
-            !backup_store_prefetch(self->store, path, range)) {
+            !store_prefetch(self->store, path, range)) {
             break;
         }
     }
@@ -118,7 +118,7 @@ enum status backup_inventory_reload(struct backup_inventory *self, struct err *e
         if (ahead == it) { ahead = json_object_iter_next(names, it); }
         if (may_be_backup(self, it)) { st = add(self, json_object_iter_key(it), err); }
     }
-    backup_store_cancel_prefetches(self->store, "");
+    store_cancel_prefetches(self->store, "");
     if (st == STATUS_OK) { st = add_skipped_parents(self, names, err); }
     self->inside_backup =
         self->count == 0 && (json_is_false(json_object_get(names, BACKUP_MANIFEST_FILE)) ||
@@ -131,7 +131,7 @@ enum status backup_inventory_reload(struct backup_inventory *self, struct err *e
 enum status backup_inventory_open(const struct args *args, const char *location, bool create,
                                   struct backup_inventory *out, struct err *err) {
     *out = (struct backup_inventory){0};
-    enum status st = backup_store_open(args, location, create, &out->store, err);
+    enum status st = store_open(args, location, create, &out->store, err);
     if (st == STATUS_OK) { st = backup_inventory_reload(out, err); }
     if (st != STATUS_OK || create || !out->inside_backup) { return st; }
     return err_set(

@@ -33,8 +33,8 @@ const char *backup_json_text(const json_t *object, const char *name) {
 }
 
 // A salt becomes part of a path, so only its digits are taken.
-void backup_json_salt(const json_t *object, char out[BACKUP_SALT_TEXT_SIZE]) {
-    (void)snprintf(out, BACKUP_SALT_TEXT_SIZE, "%s", backup_json_text(object, "salt"));
+void backup_json_salt(const json_t *object, char out[STORE_SALT_TEXT_SIZE]) {
+    (void)snprintf(out, STORE_SALT_TEXT_SIZE, "%s", backup_json_text(object, "salt"));
     out[strspn(out, "0123456789abcdef")] = '\0';
 }
 
@@ -67,17 +67,17 @@ static void dump(json_t *object, struct buf *out) {
     json_decref(object);
 }
 
-void backup_json_encode(const struct backup_key *key, const char *context, json_t *object,
+void backup_json_encode(const struct store_key *key, const char *context, json_t *object,
                         struct buf *out) {
     dump(object, out);
     if (key->size == 0) { return; }
-    char salt[BACKUP_SALT_TEXT_SIZE];
-    struct backup_cipher cipher;
+    char salt[STORE_SALT_TEXT_SIZE];
+    struct store_cipher cipher;
     struct buf encrypted;
     buf_init(&encrypted, TEXT_BUF_MAX);
-    backup_salt_make(salt);
-    backup_cipher_init(&cipher, key, salt, context);
-    backup_cipher_encrypt(&cipher, buf_slice(out), &encrypted);
+    store_salt_make(salt);
+    store_cipher_init(&cipher, key, salt, context);
+    store_cipher_encrypt(&cipher, buf_slice(out), &encrypted);
     dump(json_pack("{s:i,s:s,s:o}", "format", BACKUP_FORMAT_SALTED, "salt", salt, "encrypted",
                    backup_json_from_bytes(buf_slice(&encrypted))),
          out);
@@ -99,7 +99,7 @@ static enum status load(struct slice text, json_t **object, struct err *err) {
 }
 
 // With a key a plain manifest is refused: anyone who can write to the store could have made it.
-static enum status decrypt(const struct backup_key *key, const char *context, json_t **object,
+static enum status decrypt(const struct store_key *key, const char *context, json_t **object,
                            struct err *err) {
     const json_t *field = json_object_get(*object, "encrypted");
     if (field == NULL && key->size == 0) { return STATUS_OK; }
@@ -108,15 +108,15 @@ static enum status decrypt(const struct backup_key *key, const char *context, js
                        field == NULL ? "it is not encrypted, but --key-file was given"
                                      : "it is encrypted: use --key-file");
     }
-    char salt[BACKUP_SALT_TEXT_SIZE];
-    struct backup_cipher cipher;
+    char salt[STORE_SALT_TEXT_SIZE];
+    struct store_cipher cipher;
     struct buf text;
     struct bytes *encrypted = backup_json_bytes(field);
     buf_init(&text, TEXT_BUF_MAX);
     backup_json_salt(*object, salt);
-    backup_cipher_init(&cipher, key, salt, context);
+    store_cipher_init(&cipher, key, salt, context);
     const enum status st =
-        backup_cipher_decrypt(&cipher, bytes_slice(encrypted), &text) == STATUS_OK
+        store_cipher_decrypt(&cipher, bytes_slice(encrypted), &text) == STATUS_OK
             ? load(buf_slice(&text), object, err)
             : err_set(err, STATUS_FAILED_PRECONDITION, "wrong key, or its manifest was altered");
     buf_deinit(&text);
@@ -124,7 +124,7 @@ static enum status decrypt(const struct backup_key *key, const char *context, js
     return st;
 }
 
-enum status backup_json_decode(const struct backup_key *key, const char *context, struct slice text,
+enum status backup_json_decode(const struct store_key *key, const char *context, struct slice text,
                                json_t **out, struct err *err) {
     *out = NULL;
     const enum status st = load(text, out, err);

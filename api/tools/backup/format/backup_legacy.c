@@ -17,7 +17,7 @@ enum status backup_legacy_check_records(const struct backup_manifest *backup, st
                    "an older CLI saved the keys without their versions and leases");
 }
 
-void backup_legacy_add_metadata(struct backup_row *row, struct buf *value) {
+void backup_legacy_add_metadata(struct store_row *row, struct buf *value) {
     const struct command_meta none = {0};
     const struct command_meta meta = command_meta_next(none, none, (struct hlc_ts){row->version});
     buf_reset(value);

@@ -15,4 +15,4 @@ bool backup_legacy_is_unstamped(const json_t *snapshot);
 NODISCARD enum status backup_legacy_check_records(const struct backup_manifest *backup,
                                                   struct err *err);
 // Turns a row of such a backup into a new record without a lease. `value` holds its value.
-void backup_legacy_add_metadata(struct backup_row *row, struct buf *value);
+void backup_legacy_add_metadata(struct store_row *row, struct buf *value);

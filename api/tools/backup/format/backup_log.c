@@ -88,13 +88,13 @@ uint64_t backup_next_timestamp(const struct backup_inventory *inventory,
 
 // The id is stored before the pin is set, so a command that keeps crashing leaves only one pin.
 enum status backup_log_claim(struct backup_log *self, uint64_t former_pin, struct err *err) {
-    struct backup_store *store = self->store;
+    struct store *store = self->store;
     if (self->pin != 0) { return STATUS_OK; }
     char name[BACKUP_LOG_NAME_SIZE];
-    backup_salt_make(name);
+    store_salt_make(name);
     self->pin = former_pin != 0 ? former_pin : hash64(slice_from_string(name), 0) | 1;
     (void)snprintf(name, sizeof(name), PIN_PREFIX "%016" PRIx64, self->pin);
-    return backup_store_put(store, (struct backup_path){self->folder, name}, SLICE_EMPTY, err);
+    return store_put(store, (struct store_path){self->folder, name}, SLICE_EMPTY, err);
 }
 
 const struct backup_segment *backup_log_next(const struct backup_log *self,
@@ -142,13 +142,11 @@ enum status backup_log_reaches(const struct backup_inventory *inventory, uint64_
     return st;
 }
 
-static enum status remove_if(const struct backup_log *self, struct backup_filter filter,
+static enum status remove_if(const struct backup_log *self, struct store_filter filter,
                              struct err *err) {
     json_t *names = json_object();
     enum status st = self->store->list(self->store, self->folder, names, err);
-    if (st == STATUS_OK) {
-        st = backup_store_remove_if(self->store, self->folder, names, filter, err);
-    }
+    if (st == STATUS_OK) { st = store_remove_if(self->store, self->folder, names, filter, err); }
     json_decref(names);
     return st;
 }
@@ -175,7 +173,7 @@ enum status backup_log_trim(const struct backup_log *self, uint64_t from, uint64
         const struct backup_segment *it = &self->segments[i];
         if (it->to > until && it->from < trim.parts_from) { trim.parts_from = it->from; }
     }
-    return remove_if(self, (struct backup_filter){is_trimmed, &trim}, err);
+    return remove_if(self, (struct store_filter){is_trimmed, &trim}, err);
 }
 
 static bool is_of_log(const void *ctx, const char *name) {
@@ -185,7 +183,7 @@ static bool is_of_log(const void *ctx, const char *name) {
 }
 
 enum status backup_log_remove(const struct backup_log *self, struct err *err) {
-    struct backup_store *store = self->store;
-    const enum status st = remove_if(self, (struct backup_filter){.matches = is_of_log}, err);
-    return st == STATUS_OK ? store->remove(store, (struct backup_path){self->folder, ""}, err) : st;
+    struct store *store = self->store;
+    const enum status st = remove_if(self, (struct store_filter){.matches = is_of_log}, err);
+    return st == STATUS_OK ? store->remove(store, (struct store_path){self->folder, ""}, err) : st;
 }

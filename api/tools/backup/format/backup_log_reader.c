@@ -13,7 +13,7 @@ void backup_log_reader_init(struct backup_log_reader *self, const struct backup_
 }
 
 void backup_log_reader_deinit(struct backup_log_reader *self) {
-    backup_store_cancel_prefetches(self->log->store, self->log->folder);
+    store_cancel_prefetches(self->log->store, self->log->folder);
 }
 
 static void pass_segment(struct backup_log_reader *self) {
@@ -25,10 +25,9 @@ static void pass_segment(struct backup_log_reader *self) {
 static void read_ahead(struct backup_log_reader *self) {
     char name[BACKUP_LOG_NAME_SIZE];
     while (self->ahead != NULL) {
-        const struct backup_path path = {self->log->folder,
-                                         backup_segment_name(self->ahead, self->ahead_part, name)};
-        if (!backup_store_prefetch(self->log->store, path,
-                                   (struct backup_range){0, PREFETCH_SIZE})) {
+        const struct store_path path = {self->log->folder,
+                                        backup_segment_name(self->ahead, self->ahead_part, name)};
+        if (!store_prefetch(self->log->store, path, (struct store_range){0, PREFETCH_SIZE})) {
             return;
         }
         if (self->ahead_part++ == self->ahead->last_part) { pass_segment(self); }
@@ -36,11 +35,11 @@ static void read_ahead(struct backup_log_reader *self) {
 }
 
 // A segment may have more parts than fit in memory, so prefetching continues within it.
-static enum status visit_entry(void *ctx, enum backup_entry kind, const struct backup_row *row,
+static enum status visit_entry(void *ctx, enum backup_entry kind, const struct store_row *row,
                                struct err *err) {
     struct backup_log_reader *self = ctx;
     self->visited_size += row->key.size + row->value.size;
-    if (self->visited_size >= BACKUP_BLOCK_SIZE) {
+    if (self->visited_size >= STORE_BLOCK_SIZE) {
         self->visited_size = 0;
         read_ahead(self);
     }

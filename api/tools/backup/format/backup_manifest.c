@@ -26,9 +26,9 @@ const char *backup_object_name(const struct backup_object *object, size_t place,
     return out;
 }
 
-static struct backup_path path_of(const struct backup_manifest *self, bool finished) {
-    return (struct backup_path){self->folder,
-                                finished ? BACKUP_MANIFEST_FILE : BACKUP_PROGRESS_FILE};
+static struct store_path path_of(const struct backup_manifest *self, bool finished) {
+    return (struct store_path){self->folder,
+                               finished ? BACKUP_MANIFEST_FILE : BACKUP_PROGRESS_FILE};
 }
 
 uint64_t backup_manifest_age_us(const struct backup_manifest *self) {
@@ -96,6 +96,14 @@ json_t *backup_manifest_json(const struct backup_manifest *self) {
     return object;
 }
 
+void backup_object_codec(const struct backup_manifest *backup, size_t place, const char *salt,
+                         struct store_codec *out) {
+    char context[BACKUP_ID_SIZE + TEXT_SIZE];
+    (void)snprintf(context, sizeof(context), "%s/%zu", backup->id, place + 1);
+    store_codec_init(out, &backup->store->key, salt, context);
+    out->compressed = backup->compressed;
+}
+
 // --- Writing
 
 static json_t *encode_objects(const struct backup_manifest *self) {
@@ -157,7 +165,7 @@ enum status backup_manifest_write(const struct backup_manifest *self, struct err
     buf_init(&text, TEXT_BUF_MAX);
     backup_manifest_encode(self, &text);
     const enum status st =
-        backup_store_put(self->store, path_of(self, self->finished), buf_slice(&text), err);
+        store_put(self->store, path_of(self, self->finished), buf_slice(&text), err);
     buf_deinit(&text);
     if (st == STATUS_OK && self->finished) {
         (void)self->store->remove(self->store, path_of(self, false), NULL);
@@ -258,7 +266,7 @@ enum status backup_manifest_decode(struct backup_manifest *self, struct slice te
 enum status backup_manifest_read(struct backup_manifest *self, struct err *err) {
     // The backup may finish between the first two reads.
     static const bool finished[] = {true, false, true};
-    const struct backup_range all = {0, BACKUP_JSON_SIZE_MAX};
+    const struct store_range all = {0, BACKUP_JSON_SIZE_MAX};
     enum status st = STATUS_NOT_FOUND;
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);

@@ -18,14 +18,14 @@ enum {
     PREFETCHES_MAX = 32,
 };
 
-void backup_row_digest(struct digest *digest, const struct backup_row *row) {
+void backup_row_digest(struct digest *digest, const struct store_row *row) {
     if (row->gone) { return; }
     digest_add(digest, row->key, row->value);
     digest->hash = hash64_u64(digest->hash + row->type);
     if (row->expires_at != 0) { digest->hash = hash64_u64(digest->hash + row->expires_at); }
 }
 
-bool backup_rows_equal(const struct backup_row *a, const struct backup_row *b) {
+bool backup_rows_equal(const struct store_row *a, const struct store_row *b) {
     return slice_equal(a->key, b->key) && a->type == b->type && slice_equal(a->value, b->value) &&
            a->expires_at == b->expires_at && a->stock == b->stock;
 }
@@ -54,11 +54,11 @@ struct reader {
     struct ahead ahead;
     struct buf window;
     struct slice unread;  // the end of the window
-    struct backup_codec codec;
+    struct store_codec codec;
     struct backup_sum sum;
     struct buf block;
     struct codec_reader rows;
-    struct backup_row row;
+    struct store_row row;
     bool used;  // the row has been passed, or none has been read yet
 };
 
@@ -116,12 +116,12 @@ static void read_ahead(struct reader *self) {
     char name[BACKUP_NAME_SIZE];
     while (ahead->place < manifest->object_count && ahead->count < PREFETCHES_MAX &&
            ahead->size <= ahead->size_max) {
-        const struct backup_path path = {
+        const struct store_path path = {
             manifest->folder,
             backup_object_name(&manifest->objects[ahead->place], ahead->place, name)};
-        const struct backup_range range = {ahead->offset,
-                                           range_size(self, ahead->place, ahead->offset)};
-        if (!backup_store_prefetch(manifest->store, path, range)) { return; }
+        const struct store_range range = {ahead->offset,
+                                          range_size(self, ahead->place, ahead->offset)};
+        if (!store_prefetch(manifest->store, path, range)) { return; }
         ahead->count++;
         ahead->size += range.size;
         pass_range(self);
@@ -133,9 +133,9 @@ static enum status read_range(struct reader *self, struct err *err) {
     const struct backup_object *object = &manifest->objects[self->place];
     if (self->offset > object->size) { return damaged(self, "does not match the manifest", err); }
     char name[BACKUP_NAME_SIZE];
-    const struct backup_path path = {manifest->folder,
-                                     backup_object_name(object, self->place, name)};
-    const struct backup_range range = {self->offset, self->read_size};
+    const struct store_path path = {manifest->folder,
+                                    backup_object_name(object, self->place, name)};
+    const struct store_range range = {self->offset, self->read_size};
     const size_t kept = self->window.size;
     read_ahead(self);
     if (self->ahead.count == 0) {
@@ -169,19 +169,20 @@ static enum status fill(struct reader *self, size_t size, struct err *err) {
 static enum status read_block(struct reader *self, struct err *err) {
     const struct backup_manifest *manifest = self->manifest;
     if (self->offset == 0) {
-        backup_codec_init(&self->codec, manifest, self->place, manifest->objects[self->place].salt);
+        backup_object_codec(manifest, self->place, manifest->objects[self->place].salt,
+                            &self->codec);
     }
-    enum status st = fill(self, BACKUP_BLOCK_HEAD_SIZE, err);
+    enum status st = fill(self, STORE_BLOCK_HEAD_SIZE, err);
     if (st != STATUS_OK) { return st; }
     if (self->unread.size == 0) { return end_object(self, err); }
-    if (self->unread.size < BACKUP_BLOCK_HEAD_SIZE) { return damaged(self, "is truncated", err); }
+    if (self->unread.size < STORE_BLOCK_HEAD_SIZE) { return damaged(self, "is truncated", err); }
     const size_t size = codec_load_u32(self->unread.data);
-    if (size == 0 || size > BACKUP_BLOCK_SIZE_MAX) { return damaged(self, "is damaged", err); }
-    st = fill(self, BACKUP_BLOCK_HEAD_SIZE + size, err);
+    if (size == 0 || size > STORE_BLOCK_SIZE_MAX) { return damaged(self, "is damaged", err); }
+    st = fill(self, STORE_BLOCK_HEAD_SIZE + size, err);
     if (st != STATUS_OK) { return st; }
-    const struct slice block = slice_make(self->unread.data, BACKUP_BLOCK_HEAD_SIZE + size);
+    const struct slice block = slice_make(self->unread.data, STORE_BLOCK_HEAD_SIZE + size);
     if (self->unread.size < block.size) { return damaged(self, "is truncated", err); }
-    if (backup_block_decode(&self->codec, block, &self->block) != STATUS_OK) {
+    if (store_block_decode(&self->codec, block, &self->block) != STATUS_OK) {
         return damaged(self, manifest->salted ? "is damaged or was replaced" : "is damaged", err);
     }
     backup_sum_add(&self->sum, block);
@@ -192,13 +193,13 @@ static enum status read_block(struct reader *self, struct err *err) {
 
 static enum status read_row(struct reader *self, struct err *err) {
     self->used = false;
-    self->row = (struct backup_row){0};
+    self->row = (struct store_row){0};
     while (codec_remaining(&self->rows) == 0) {
         if (self->place == self->manifest->object_count) { return STATUS_OK; }
         const enum status st = read_block(self, err);
         if (st != STATUS_OK) { return st; }
     }
-    backup_row_decode(&self->rows, &self->row);
+    store_row_decode(&self->rows, &self->row);
     return self->rows.status == STATUS_OK
                ? STATUS_OK
                : damaged(self, "contains a row that cannot be decoded", err);
@@ -207,7 +208,7 @@ static enum status read_row(struct reader *self, struct err *err) {
 // --- The chain
 
 struct chain {
-    struct backup_source source;  // first
+    struct store_source source;  // first
     struct digest state;
     uint64_t size;  // of all objects
     uint32_t count;
@@ -215,8 +216,8 @@ struct chain {
 };
 
 // Gives the smallest key, as the newest backup has it.
-static enum status merge(struct chain *self, struct backup_row *out, struct err *err) {
-    *out = (struct backup_row){0};
+static enum status merge(struct chain *self, struct store_row *out, struct err *err) {
+    *out = (struct store_row){0};
     for (struct reader *it = self->readers; it != self->readers + self->count; it++) {
         const enum status st = it->used ? read_row(it, err) : STATUS_OK;
         if (st != STATUS_OK) { return st; }
@@ -231,7 +232,7 @@ static enum status merge(struct chain *self, struct backup_row *out, struct err 
     return STATUS_OK;
 }
 
-static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
+static enum status next(struct store_source *source, struct store_row *out, struct err *err) {
     struct chain *self = (struct chain *)source;
     const struct backup_manifest *newest = self->readers[0].manifest;
     enum status st = STATUS_OK;
@@ -248,11 +249,11 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     return STATUS_OK;
 }
 
-static void rewind_chain(struct backup_source *source) {
+static void rewind_chain(struct store_source *source) {
     struct chain *self = (struct chain *)source;
     for (struct reader *it = self->readers; it != self->readers + self->count; it++) {
         if (it->ahead.count > 0) {
-            backup_store_cancel_prefetches(it->manifest->store, it->manifest->folder);
+            store_cancel_prefetches(it->manifest->store, it->manifest->folder);
         }
         buf_deinit(&it->window);
         backup_sum_deinit(&it->sum);
@@ -262,7 +263,7 @@ static void rewind_chain(struct backup_source *source) {
     digest_init(&self->state);
 }
 
-static void close_chain(struct backup_source *source) {
+static void close_chain(struct store_source *source) {
     rewind_chain(source);
     mem_free(source);
 }
@@ -278,7 +279,7 @@ uint32_t backup_chain_length(const struct backup_inventory *inventory,
 }
 
 enum status backup_source_open(const struct backup_inventory *inventory,
-                               const struct backup_manifest *backup, struct backup_source **out,
+                               const struct backup_manifest *backup, struct store_source **out,
                                struct err *err) {
     const uint32_t count = backup_chain_length(inventory, backup);
     if (count == 0) {
@@ -289,7 +290,7 @@ enum status backup_source_open(const struct backup_inventory *inventory,
                        backup->parent);
     }
     struct chain *self = mem_alloc(sizeof(*self) + count * sizeof(self->readers[0]));
-    self->source = (struct backup_source){next, rewind_chain, close_chain};
+    self->source = (struct store_source){next, rewind_chain, close_chain};
     for (; self->count < count; backup = backup_inventory_find(inventory, backup->parent)) {
         self->readers[self->count++].manifest = backup;
         self->size += backup_manifest_size(backup);
@@ -301,10 +302,10 @@ enum status backup_source_open(const struct backup_inventory *inventory,
     return STATUS_OK;
 }
 
-enum status backup_source_drain(struct cli *cli, struct backup_source *source, struct digest *out,
+enum status backup_source_drain(struct cli *cli, struct store_source *source, struct digest *out,
                                 struct err *err) {
     struct progress progress;
-    struct backup_row row;
+    struct store_row row;
     enum status st = STATUS_OK;
     progress_init(&progress, cli, "rows");
     digest_init(out);

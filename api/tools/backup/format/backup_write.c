@@ -20,7 +20,7 @@ struct backup_writer {
     struct backup_manifest *manifest;
     uint64_t object_size;
     bool open;  // the store has begun the object
-    struct backup_codec codec;
+    struct store_codec codec;
     struct backup_object object;
     struct backup_sum sum;
     struct buf block;
@@ -59,7 +59,7 @@ struct backup_writer *backup_writer_create(struct backup_manifest *manifest, uin
     self->manifest = manifest;
     self->object_size = object_size;
     self->durable_count = self->recorded_count = manifest->object_count;
-    buf_init(&self->block, BACKUP_BLOCK_SIZE_MAX);
+    buf_init(&self->block, STORE_BLOCK_SIZE_MAX);
     buf_init(&self->encoded, TEXT_BUF_MAX);
     buf_init(&self->last_key, TEXT_BUF_MAX);
     return self;
@@ -70,9 +70,9 @@ static enum status begin_object(struct backup_writer *self, struct err *err) {
     const struct backup_manifest *manifest = self->manifest;
     char name[BACKUP_NAME_SIZE];
     self->object.of_records = manifest->of_records;
-    if (manifest->salted) { backup_salt_make(self->object.salt); }
-    backup_codec_init(&self->codec, manifest, manifest->object_count, self->object.salt);
-    const struct backup_path path = {
+    if (manifest->salted) { store_salt_make(self->object.salt); }
+    backup_object_codec(manifest, manifest->object_count, self->object.salt, &self->codec);
+    const struct store_path path = {
         manifest->folder, backup_object_name(&self->object, manifest->object_count, name)};
     const enum status st = manifest->store->begin(manifest->store, path, err);
     self->open = st == STATUS_OK;
@@ -80,11 +80,11 @@ static enum status begin_object(struct backup_writer *self, struct err *err) {
 }
 
 static enum status end_block(struct backup_writer *self, struct err *err) {
-    struct backup_store *store = self->manifest->store;
+    struct store *store = self->manifest->store;
     if (self->block.size == 0) { return STATUS_OK; }
     const enum status st = self->open ? STATUS_OK : begin_object(self, err);
     if (st != STATUS_OK) { return st; }
-    backup_block_encode(&self->codec, buf_slice(&self->block), &self->encoded);
+    store_block_encode(&self->codec, buf_slice(&self->block), &self->encoded);
     buf_reset(&self->block);
     backup_sum_add(&self->sum, buf_slice(&self->encoded));
     self->object.size += self->encoded.size;
@@ -122,7 +122,7 @@ static enum status end_object(struct backup_writer *self, struct err *err) {
 
 // Waits until all but the last `pending` objects are durable.
 static enum status await_objects(struct backup_writer *self, size_t pending, struct err *err) {
-    struct backup_store *store = self->manifest->store;
+    struct store *store = self->manifest->store;
     enum status st = STATUS_OK;
     if (store->upload != NULL) {
         st = store->await_uploads(store, &pending, err);
@@ -149,14 +149,14 @@ static enum status write_progress(struct backup_writer *self, struct err *err) {
     return backup_manifest_write(&durable, err);
 }
 
-enum status backup_writer_add(struct backup_writer *self, const struct backup_row *row,
+enum status backup_writer_add(struct backup_writer *self, const struct store_row *row,
                               struct err *err) {
-    backup_row_encode(&self->block, row);
+    store_row_encode(&self->block, row);
     self->object.rows++;
     buf_reset(&self->last_key);
     text_add(&self->last_key, row->key);
     if (self->object.size + self->block.size < self->object_size) {
-        return self->block.size < BACKUP_BLOCK_SIZE ? STATUS_OK : end_block(self, err);
+        return self->block.size < STORE_BLOCK_SIZE ? STATUS_OK : end_block(self, err);
     }
     enum status st = end_object(self, err);
     if (st == STATUS_OK) { st = await_objects(self, UPLOADS_MAX, err); }
@@ -175,7 +175,7 @@ enum status backup_writer_finish(struct backup_writer *self, struct err *err) {
 
 // After a failure, records the uploads that succeeded, so that `--resume` need not repeat them.
 void backup_writer_destroy(struct backup_writer *self) {
-    struct backup_store *store = self->manifest->store;
+    struct store *store = self->manifest->store;
     struct err ignored = {0};
     if (self->open) { store->abort(store); }
     if (store->upload != NULL) {

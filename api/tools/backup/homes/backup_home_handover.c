@@ -105,8 +105,8 @@ static enum status copy(struct backup_home_handover *self, size_t place, struct 
     if (st == STATUS_OK && old->frozen == 0) { st = backup_pin(&home, &now, err); }
     if (st == STATUS_OK) {
         struct backup_manifest state = now;  // notes that there is no journal
-        struct backup_source *records = backup_records_of(&home, &state);
-        struct backup_source *outcomes = backup_records_outcomes(records);
+        struct store_source *records = backup_records_of(&home, &state);
+        struct store_source *outcomes = backup_records_outcomes(records);
         st = backup_home_import(self->to, &now, old->frozen != 0 ? records : outcomes, err);
         outcomes->close(outcomes);
         records->close(records);
@@ -195,7 +195,7 @@ static uint64_t superseded_until(const struct backup_home_handover *self, uint32
 // A home is erased once its outbox is empty, or some time after it was removed by force.
 static enum status find_drained(const struct backup_home_handover *self, struct err *err) {
     ARENA_SCOPE;
-    const struct lookup lookup = {.deleted = true, .retry_ms = BACKUP_RETRY_MS};
+    const struct lookup lookup = {.deleted = true, .retry_ms = CALL_RETRY_MS};
     const Lightcone__V1__KeyspaceListResponse *list = lookup_list(self->to->session, lookup, err);
     if (list == NULL) { return err->status; }
     uint32_t existing = 0;
@@ -251,7 +251,7 @@ static struct backup_lineage lineage_of(const struct backup_home_handover *self,
 enum status backup_home_handover_check(const struct backup_home_handover *self, const char *staging,
                                        struct err *err) {
     uint32_t id = 0;
-    enum status st = backup_keyspace_id(self->to->session, staging, &id, err);
+    enum status st = lookup_keyspace(self->to->session, staging, &id, err);
     for (size_t i = 0; i < self->old->count && st == STATUS_OK; i++) {
         st = inspect_home(self, i, id, &(struct fence){0}, err);
         if (self->source->spec.swap && backup_is_unavailable(st)) { st = STATUS_OK; }

@@ -28,8 +28,7 @@ static void note_concurrent(void *ctx, const struct crdt_value *other) {
 }
 
 // A home without the key takes part too: it has deleted the entries that its vector covers.
-static enum status join_key(struct backup_home_join *self, struct backup_row *out,
-                            struct err *err) {
+static enum status join_key(struct backup_home_join *self, struct store_row *out, struct err *err) {
     struct crdt joined = {0};
     struct crdt_vector seen = {0};
     uint64_t version = 0;
@@ -49,23 +48,23 @@ static enum status join_key(struct backup_home_join *self, struct backup_row *ou
     }
     const struct command_row row =
         crdt_to_row(&joined, 0, (struct hlc_ts){version}, &self->scratch);
-    *out = (struct backup_row){self->key,
-                               row.value,
-                               version,
-                               (enum lc_merge_type)row.type,
-                               .gone = !row.found,
-                               .stock = crdt_is_stock(&row)};
+    *out = (struct store_row){self->key,
+                              row.value,
+                              version,
+                              (enum lc_merge_type)row.type,
+                              .gone = !row.found,
+                              .stock = crdt_is_stock(&row)};
     if (st == STATUS_OK) { st = crdt_each_other(&row, note_concurrent, self); }
     crdt_deinit(&joined);
     return st == STATUS_OK ? st : err_set(err, st, "cannot decode the replication state of a row");
 }
 
-static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
+static enum status next(struct store_source *source, struct store_row *out, struct err *err) {
     struct backup_home_join *self = (struct backup_home_join *)source;
     struct backup_home_input *first = &self->inputs[0];
     enum status st = STATUS_OK;
     do {
-        *out = (struct backup_row){0};
+        *out = (struct store_row){0};
         st = first->progress.count > 0 ? advance(self, err)
                                        : first->rows->next(first->rows, out, err);
         if (st == STATUS_OK && self->key.size > 0) { st = join_key(self, out, err); }
@@ -73,7 +72,7 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     return st;
 }
 
-static void rewind_join(struct backup_source *source) {
+static void rewind_join(struct store_source *source) {
     struct backup_home_join *self = (struct backup_home_join *)source;
     for (struct backup_home_input *it = self->inputs; it != self->inputs + self->count; it++) {
         it->rows->rewind(it->rows);
@@ -82,7 +81,7 @@ static void rewind_join(struct backup_source *source) {
     backup_key_list_reset(&self->concurrent);
 }
 
-static void close_join(struct backup_source *source) {
+static void close_join(struct store_source *source) {
     struct backup_home_join *self = (struct backup_home_join *)source;
     for (size_t i = 0; i < self->count; i++) {
         crdt_progress_deinit(&self->inputs[i].progress);
@@ -92,7 +91,7 @@ static void close_join(struct backup_source *source) {
 }
 
 void backup_home_join_init(struct backup_home_join *self, const struct backup_manifest *of,
-                           struct backup_source *rows) {
+                           struct store_source *rows) {
     *self = (struct backup_home_join){{next, rewind_join, close_join}, .count = 1};
     self->inputs[0].rows = rows;
     (void)backup_home_progress(of, &self->inputs[0].progress);
@@ -100,7 +99,7 @@ void backup_home_join_init(struct backup_home_join *self, const struct backup_ma
 }
 
 bool backup_home_join_add(struct backup_home_join *self, const struct backup_manifest *of,
-                          struct backup_source *rows) {
+                          struct store_source *rows) {
     ASSERT(self->count < SHARD_HOME_NUMBERS);
     ASSERT(!self->inputs[0].has_row);
     if (self->inputs[0].progress.count == 0 ||

@@ -21,7 +21,7 @@ struct loading {
     struct err *err;
 };
 
-static bool is_counter(const struct backup_row *row) {
+static bool is_counter(const struct store_row *row) {
     return row->type == LC_COUNTER || row->type == LC_GROW_COUNTER;
 }
 
@@ -34,7 +34,7 @@ static bool knows_stocks(const struct backup_restore *spec) {
     return says_stocks(spec->of) && says_stocks(spec->base != NULL ? spec->base : spec->of);
 }
 
-static void decide_stock(struct loading *self, struct backup_row *row) {
+static void decide_stock(struct loading *self, struct store_row *row) {
     const struct args *args = &self->load->cli->args;
     if (self->knows_stocks || row->stock || row->type != LC_COUNTER ||
         slice_has_prefix(row->value, SLICE_LITERAL("-"))) {
@@ -48,7 +48,7 @@ static void decide_stock(struct loading *self, struct backup_row *row) {
 }
 
 // A stock is negative if a removed home and its successor have both sold the same share.
-static void empty_if_oversold(const struct loading *self, struct backup_row *row) {
+static void empty_if_oversold(const struct loading *self, struct store_row *row) {
     ARENA_SCOPE;
     if (!row->stock || !slice_has_prefix(row->value, SLICE_LITERAL("-"))) { return; }
     cli_warn_always(self->load->cli, "warning: stock %s was oversold to %.*s, and is restored as 0",
@@ -81,7 +81,7 @@ static enum status commit_in_any(struct loading *self, const struct lc_mutation 
                    "restore one home into an ordinary keyspace");
 }
 
-static enum status spread_counter(struct loading *self, const struct backup_row *row,
+static enum status spread_counter(struct loading *self, const struct store_row *row,
                                   int64_t amount) {
     enum status st = STATUS_OK;
     for (size_t place = 0; st == STATUS_OK && amount != 0; place++) {
@@ -109,7 +109,7 @@ static size_t fitting_size(struct slice set) {
     return fitting;
 }
 
-static enum status spread_set(struct loading *self, const struct backup_row *row, size_t fitting) {
+static enum status spread_set(struct loading *self, const struct store_row *row, size_t fitting) {
     const struct lc_mutation first =
         lc_mutation_assign_until(row->key, row->type, slice_make(row->value.data, fitting), 0);
     size_t place = 0;
@@ -127,8 +127,8 @@ static enum status spread_set(struct loading *self, const struct backup_row *row
 // --- Writing
 
 // `present` is the staging keyspace's row, or empty. A failed pipeline reports its own error.
-static enum status write_row(struct loading *self, const struct backup_row *row,
-                             const struct backup_row *present) {
+static enum status write_row(struct loading *self, const struct store_row *row,
+                             const struct store_row *present) {
     struct pipeline_row out = {row->key, row->value, .type = row->type, .stock = row->stock};
     if (row->expires_at != 0) {
         return err_set(self->err, STATUS_FAILED_PRECONDITION,
@@ -154,12 +154,12 @@ static enum status write_row(struct loading *self, const struct backup_row *row,
     return pipeline_put(self->pipeline, &out) ? STATUS_OK : STATUS_CANCELLED;
 }
 
-static enum status write_rows(struct loading *self, struct backup_source *staged) {
+static enum status write_rows(struct loading *self, struct store_source *staged) {
     struct backup_home_load *load = self->load;
-    struct backup_source *rows = load->spec->rows;
+    struct store_source *rows = load->spec->rows;
     const bool compares = load->resumes;
-    struct backup_row present = {0};
-    struct backup_row row;
+    struct store_row present = {0};
+    struct store_row row;
     struct progress progress;
     progress_init(&progress, load->cli, "rows");
     enum status st = compares ? staged->next(staged, &present, self->err) : STATUS_OK;
@@ -175,7 +175,7 @@ static enum status write_rows(struct loading *self, struct backup_source *staged
         }
         if (st == STATUS_OK && !backup_rows_equal(&present, &row)) {
             st = write_row(self, &row,
-                           slice_equal(present.key, row.key) ? &present : &(struct backup_row){0});
+                           slice_equal(present.key, row.key) ? &present : &(struct store_row){0});
         }
         progress_show(&progress, load->rows.rows, 0);
     }
@@ -189,7 +189,7 @@ static enum status write_all(struct loading *self) {
         .outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS, .yields = self->throttle.rate != 0};
     enum status st = bulk_create(load->cli, load->session, options, &self->pipeline, self->err);
     if (st != STATUS_OK) { return st; }
-    struct backup_source *staged = backup_live_open(load->session, NULL, SLICE_EMPTY);
+    struct store_source *staged = backup_live_open(load->session, NULL, SLICE_EMPTY);
     st = write_rows(self, staged);
     staged->close(staged);
     struct pipeline_failure failure;
@@ -205,9 +205,9 @@ static enum status write_all(struct loading *self) {
 
 static enum status read_back(struct loading *self) {
     const struct backup_home_load *load = self->load;
-    struct backup_source *staged = backup_live_open(load->session, NULL, SLICE_EMPTY);
+    struct store_source *staged = backup_live_open(load->session, NULL, SLICE_EMPTY);
     struct digest found = {0};
-    struct backup_row row;
+    struct store_row row;
     uint64_t stocks = 0;
     enum status st = STATUS_OK;
     while ((st = staged->next(staged, &row, self->err)) == STATUS_OK && row.key.size > 0) {

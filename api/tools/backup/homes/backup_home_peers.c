@@ -58,7 +58,7 @@ static enum status open_saved(struct cli *cli, const struct backup_restore *spec
     peer->of = peer->saved.rows != NULL ? &peer->saved.state : backup;
     peer->base = backup;
     backup_stale_warn(cli, peer->of->definition, backup->keyspace);
-    struct backup_row row;
+    struct store_row row;
     do {
         st = peer->rows->next(peer->rows, &row, err);
     } while (st == STATUS_OK && row.key.size > 0);
@@ -88,7 +88,7 @@ static void close_peer(struct backup_home_peer *peer) {
         backup_replay_close(&peer->saved);
         return;
     }
-    struct backup_source *const sources[] = {peer->rows, peer->records, peer->live_records};
+    struct store_source *const sources[] = {peer->rows, peer->records, peer->live_records};
     for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++) {
         if (sources[i] != NULL) { sources[i]->close(sources[i]); }
     }
@@ -200,8 +200,8 @@ struct difference {
 };
 
 // `other` is what the other side has at or after the row's key.
-static void note_row(struct difference *self, const struct backup_row *row,
-                     const struct backup_row *other) {
+static void note_row(struct difference *self, const struct store_row *row,
+                     const struct store_row *other) {
     if (!backup_rows_equal(row, other)) {
         self->stocks += row->stock;
         backup_key_list_add(&self->rows, row->key, NULL);
@@ -211,10 +211,10 @@ static void note_row(struct difference *self, const struct backup_row *row,
 }
 
 // Leaves out the rows in which the other home is known to be the one that is behind.
-static enum status compare(struct backup_source *restored, const struct backup_home_peer *peer,
+static enum status compare(struct store_source *restored, const struct backup_home_peer *peer,
                            uint64_t position, struct difference *out, struct err *err) {
-    struct backup_row ours = {0};
-    struct backup_row theirs = {0};
+    struct store_row ours = {0};
+    struct store_row theirs = {0};
     enum status st = STATUS_OK;
     restored->rewind(restored);
     for (int order = 0; st == STATUS_OK;) {

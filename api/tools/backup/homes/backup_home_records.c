@@ -17,11 +17,11 @@ size_t backup_home_records_index(const struct backup_home_records *self, const c
 }
 
 enum status backup_home_import(const struct backup_home_records *self,
-                               const struct backup_manifest *of, struct backup_source *records,
+                               const struct backup_manifest *of, struct store_source *records,
                                struct err *err) {
     const struct backup_home from = backup_home_named(of->keyspace_id, of->keyspace);
     const struct backup_home *local = backup_home_in(self->to, from.region);
-    struct backup_source *outcomes = backup_records_outcomes(records);
+    struct store_source *outcomes = backup_records_outcomes(records);
     enum status st = STATUS_OK;
     for (size_t i = 0; i < self->to->count && st == STATUS_OK; i++) {
         const struct session home = backup_home_session(self->session, &self->to->items[i]);
@@ -41,8 +41,8 @@ enum status backup_home_import(const struct backup_home_records *self,
 // --- The records of the source
 
 struct filter {
-    struct backup_source source;  // first
-    struct backup_source *records;
+    struct store_source source;  // first
+    struct store_source *records;
     uint64_t after;
     uint64_t complete_until;
     uint64_t buries_at;  // 0 = pending messages stay pending
@@ -53,7 +53,7 @@ struct filter {
     struct buf dead_letter;
 };
 
-static enum status bury(struct filter *self, struct command_fact fact, struct backup_row *row,
+static enum status bury(struct filter *self, struct command_fact fact, struct store_row *row,
                         struct err *err) {
     struct command_outbox_row message;
     if (command_outbox_record_decode(row->value, false, &message) != STATUS_OK) {
@@ -71,7 +71,7 @@ static enum status bury(struct filter *self, struct command_fact fact, struct ba
     return w.status == STATUS_OK ? STATUS_OK : err_set(err, w.status, "out of memory");
 }
 
-static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
+static enum status next(struct store_source *source, struct store_row *out, struct err *err) {
     struct filter *self = (struct filter *)source;
     struct command_fact fact;
     do {
@@ -92,7 +92,7 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     return self->buries_at != 0 ? bury(self, fact, out, err) : STATUS_OK;
 }
 
-static void rewind_filter(struct backup_source *source) {
+static void rewind_filter(struct store_source *source) {
     struct filter *self = (struct filter *)source;
     self->records->rewind(self->records);
     self->messages = 0;
@@ -100,7 +100,7 @@ static void rewind_filter(struct backup_source *source) {
 
 enum status backup_home_import_source(const struct backup_home_records *self,
                                       const struct backup_manifest *of,
-                                      struct backup_source *records, uint64_t complete_until,
+                                      struct store_source *records, uint64_t complete_until,
                                       struct err *err) {
     const uint32_t index = backup_home_index(of->keyspace_id);
     const bool is_drained = (self->drained >> index & 1) != 0;

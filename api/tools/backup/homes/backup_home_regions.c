@@ -94,7 +94,7 @@ enum status backup_home_regions(struct cli *cli, const struct session *session,
     struct backup_homes wanted = {0};
     uint32_t target = 0;
     *out = wanted;
-    enum status st = backup_keyspace_id(session, spec->into, &target, err);
+    enum status st = lookup_keyspace(session, spec->into, &target, err);
     if (st == STATUS_OK && given != NULL && (!spec->all || shard_is_home(spec->of->keyspace_id))) {
         split_list(given, out);
         return STATUS_OK;
@@ -107,7 +107,7 @@ enum status backup_home_regions(struct cli *cli, const struct session *session,
         backup_home_saved(spec, &wanted);
     }
     if (st != STATUS_OK) { return st; }
-    Lightcone__V1__NodeListResponse *nodes = CALL(session, NodeList, NULL, err, BACKUP_RETRY);
+    Lightcone__V1__NodeListResponse *nodes = CALL(session, NodeList, NULL, err, CALL_RETRY);
     if (nodes == NULL) { return err->status; }
     st = keep_live(cli, nodes, spec, &wanted, out);
     if (st == STATUS_OK) { return st; }

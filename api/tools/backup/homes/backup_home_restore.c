@@ -247,14 +247,14 @@ static enum status give_name(struct restoring *self) {
             backup_definition_options(&self->session, self->spec->of->definition, &options);
     }
     Lightcone__V1__KeyspaceAlterResponse *response =
-        CALL(&self->session, KeyspaceAlter, &request, &self->err, BACKUP_RETRY);
+        CALL(&self->session, KeyspaceAlter, &request, &self->err, CALL_RETRY);
     for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
         cli_warn(self->cli, "warning: %s", response->warnings[i]);
     }
     uint32_t id = 0;  // the response may have been lost
     const bool has_name =
         self->err.status == STATUS_NOT_FOUND &&
-        backup_keyspace_id(&self->session, request.name, &id, &(struct err){0}) == STATUS_OK &&
+        lookup_keyspace(&self->session, request.name, &id, &(struct err){0}) == STATUS_OK &&
         id == self->staging.items[0].id;
     return has_name ? STATUS_OK : self->err.status;
 }

@@ -14,14 +14,14 @@
 // Ownership:  borrows the sources that are added. Closing `source` ends the join.
 
 struct backup_home_input {
-    struct backup_source *rows;
+    struct store_source *rows;
     struct crdt_progress progress;  // without spans if it cannot be merged
-    struct backup_row row;
+    struct store_row row;
     bool has_row;
 };
 
 struct backup_home_join {
-    struct backup_source source;  // first
+    struct store_source source;  // first
     // Read-only: the values of this pass that a newer concurrent one hides.
     struct backup_key_list concurrent;
     // Private.
@@ -32,10 +32,10 @@ struct backup_home_join {
 };
 
 void backup_home_join_init(struct backup_home_join *self, const struct backup_manifest *of,
-                           struct backup_source *rows);
+                           struct store_source *rows);
 // Adds another home before any row is read. Returns false if it or the first cannot be merged.
 bool backup_home_join_add(struct backup_home_join *self, const struct backup_manifest *of,
-                          struct backup_source *rows);
+                          struct store_source *rows);
 // After a whole pass, warns of the concurrent values that it has left out. Unless `lossy` is set,
 // they are FAILED_PRECONDITION instead.
 NODISCARD enum status backup_home_join_check(const struct backup_home_join *self, struct cli *cli,
@@ -66,12 +66,12 @@ size_t backup_home_records_index(const struct backup_home_records *self, const c
 // its messages, and all take its outcomes.
 NODISCARD enum status backup_home_import(const struct backup_home_records *self,
                                          const struct backup_manifest *of,
-                                         struct backup_source *records, struct err *err);
+                                         struct store_source *records, struct err *err);
 // The same for a home of the source, without superseded records. The restored rows may lack its
 // commits after `complete_until`, so their retries will be refused.
 NODISCARD enum status backup_home_import_source(const struct backup_home_records *self,
                                                 const struct backup_manifest *of,
-                                                struct backup_source *records,
+                                                struct store_source *records,
                                                 uint64_t complete_until, struct err *err);
 
 // --- All homes of a restore's source: their merged rows, their records, and what is lost.
@@ -83,8 +83,8 @@ struct backup_home_peer {
     struct backup_home home;
     const struct backup_manifest *of;    // NULL = there is no copy
     const struct backup_manifest *base;  // `of` before a log was replayed
-    struct backup_source *rows;
-    struct backup_source *records;
+    struct store_source *rows;
+    struct store_source *records;
     bool is_merged;
     bool lacks_records;
     struct err err;  // why its rows or records cannot be read
@@ -92,7 +92,7 @@ struct backup_home_peer {
     struct backup_manifest live;
     struct backup_manifest outbox;
     struct session session;
-    struct backup_source *live_records;
+    struct store_source *live_records;
 };
 
 // All fields are read-only.

@@ -10,6 +10,7 @@ lightcone_cc_library(
         "//api/client",
         "//api/proto:job",
         "//api/toolkit/base",
+        "//api/toolkit/follow",
         "//api/toolkit/session",
         "//api/tools/backup/format",
         "//dataplane/base",

@@ -25,7 +25,7 @@ enum status backup_rules_read(const struct session *session, struct backup_rules
     ARENA_SCOPE;
     *out = (struct backup_rules){.none_removed = true};
     const Lightcone__V1__GrantListResponse *list =
-        CALL(session, GrantList, NULL, err, BACKUP_RETRY, .freshness = CALL_NEEDS_FRESH);
+        CALL(session, GrantList, NULL, err, CALL_RETRY, .freshness = CALL_NEEDS_FRESH);
     if (list == NULL) { return err->status; }
     out->changed = list->auth_version != 0;
     out->none_removed = list->none_removed || !out->changed;
@@ -48,7 +48,7 @@ enum status backup_grants_add(const struct session *session, const json_t *grant
         if (request.role <= LIGHTCONE__V1__ROLE__ROLE_WRITER) {
             request.keyspace = (char *)keyspace;
         }
-        st = CALL_STATUS(session, GrantAdd, &request, err, BACKUP_RETRY);
+        st = CALL_STATUS(session, GrantAdd, &request, err, CALL_RETRY);
         bytes_unref(prefix);
     }
     return st;
@@ -84,7 +84,7 @@ static enum status add_token(const struct session *session, const json_t *saved,
     token.sha256 = (ProtobufCBinaryData){hash->size, hash->data};
     token.by = by;
     request.restore = &token;
-    const enum status st = CALL_STATUS(session, TokenCreate, &request, err, BACKUP_RETRY);
+    const enum status st = CALL_STATUS(session, TokenCreate, &request, err, CALL_RETRY);
     bytes_unref(hash);
     return st == STATUS_ALREADY_EXISTS ? STATUS_OK : st;
 }
@@ -165,7 +165,7 @@ enum status backup_revocations_add(const struct session *session, const json_t *
         add.key_sha256 = (char *)backup_json_text(it, "key_sha256");
         add.older_than_s = backup_json_number(it, "older_than_s");
         request.add = &add;
-        st = CALL_STATUS(session, CertRevoke, &request, err, BACKUP_RETRY);
+        st = CALL_STATUS(session, CertRevoke, &request, err, CALL_RETRY);
         if (st == STATUS_OK) { (void)json_array_append(added, it); }
         if (st != STATUS_FAILED_PRECONDITION && st != STATUS_RESOURCE_EXHAUSTED) { continue; }
         st = STATUS_OK;

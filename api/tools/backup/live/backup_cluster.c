@@ -13,14 +13,14 @@
 
 // --- The file
 
-static enum status read_file(struct backup_store *store, const char *folder, json_t *list,
+static enum status read_file(struct store *store, const char *folder, json_t *list,
                              struct err *err) {
-    const struct backup_path path = {folder, BACKUP_CLUSTER_FILE};
+    const struct store_path path = {folder, BACKUP_CLUSTER_FILE};
     json_t *cluster = NULL;
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     enum status st =
-        store->get(store, path, (struct backup_range){0, BACKUP_JSON_SIZE_MAX}, &text, err);
+        store->get(store, path, (struct store_range){0, BACKUP_JSON_SIZE_MAX}, &text, err);
     if (st == STATUS_OK) {
         st = backup_json_decode(&store->key, path.file, buf_slice(&text), &cluster, err);
     }
@@ -66,14 +66,13 @@ enum status backup_cluster_list(const struct backup_inventory *inventory, json_t
     return backup_cluster_list_some(inventory, list, &(uint64_t){0}, err);
 }
 
-enum status backup_cluster_write(struct backup_store *store, const json_t *cluster,
-                                 struct err *err) {
-    const struct backup_path path = {backup_json_text(cluster, "id"), BACKUP_CLUSTER_FILE};
+enum status backup_cluster_write(struct store *store, const json_t *cluster, struct err *err) {
+    const struct store_path path = {backup_json_text(cluster, "id"), BACKUP_CLUSTER_FILE};
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     backup_json_encode(&store->key, path.file, json_deep_copy(cluster), &text);
     enum status st = store->lock != NULL ? store->lock(store, path.folder, err) : STATUS_OK;
-    if (st == STATUS_OK) { st = backup_store_put(store, path, buf_slice(&text), err); }
+    if (st == STATUS_OK) { st = store_put(store, path, buf_slice(&text), err); }
     buf_deinit(&text);
     return st;
 }
@@ -154,13 +153,13 @@ static bool is_older(const json_t *cluster, uint64_t age_us) {
     return own_us >= age_us && (backup_cluster_is_finished(cluster) || own_us >= RESUMABLE_US);
 }
 
-static enum status remove_file(struct cli *cli, struct backup_store *store, const char *folder,
+static enum status remove_file(struct cli *cli, struct store *store, const char *folder,
                                struct err *err) {
     const bool dry_run = args_flag(&cli->args, "dry-run");
     enum status st = STATUS_OK;
     if (!dry_run) {
-        st = store->remove(store, (struct backup_path){folder, BACKUP_CLUSTER_FILE}, err);
-        if (st == STATUS_OK) { st = store->remove(store, (struct backup_path){folder, ""}, err); }
+        st = store->remove(store, (struct store_path){folder, BACKUP_CLUSTER_FILE}, err);
+        if (st == STATUS_OK) { st = store->remove(store, (struct store_path){folder, ""}, err); }
     }
     if (st == STATUS_OK && cli->format == CLI_TABLE) {
         (void)fprintf(cli->out, "%s %s\n", dry_run ? "would remove" : "removed", folder);

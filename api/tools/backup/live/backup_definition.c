@@ -49,7 +49,7 @@ static json_t *find_keyspace(const struct session *session, bool deleted, struct
     ARENA_SCOPE;
     const struct lookup lookup = {.id = session->keyspace,
                                   .deleted = deleted,
-                                  .retry_ms = BACKUP_RETRY_MS,
+                                  .retry_ms = CALL_RETRY_MS,
                                   .freshness = CALL_PREFERS_FRESH};
     const Lightcone__V1__KeyspaceListResponse *list = lookup_list(session, lookup, err);
     if (list == NULL) { return NULL; }
@@ -259,7 +259,7 @@ static enum status add_topic(const struct session *session, const char *keyspace
     Lightcone__V1__TopicAlterRequest alter = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__INIT;
     create.keyspace = alter.keyspace = (char *)keyspace;
     create.name = alter.name = (char *)backup_json_text(saved, "name");
-    const enum status st = CALL_STATUS(session, TopicCreate, &create, err, BACKUP_RETRY);
+    const enum status st = CALL_STATUS(session, TopicCreate, &create, err, CALL_RETRY);
     if (st != STATUS_OK && st != STATUS_ALREADY_EXISTS) { return st; }
     alter.set_paused_case = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_PAUSED_PAUSED;
     alter.paused = json_is_true(json_object_get(saved, "paused"));
@@ -273,7 +273,7 @@ static enum status add_topic(const struct session *session, const char *keyspace
     alter.set_deliveries_max_case =
         LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_DELIVERIES_MAX_DELIVERIES_MAX;
     alter.deliveries_max = (uint32_t)backup_json_number(saved, "deliveries_max");
-    return CALL_STATUS(session, TopicAlter, &alter, err, BACKUP_RETRY);
+    return CALL_STATUS(session, TopicAlter, &alter, err, CALL_RETRY);
 }
 
 enum status backup_definition_add_topics(const struct session *session, const json_t *definition,

@@ -40,7 +40,7 @@ enum status backup_home_list(const struct session *session, const char *name,
                              struct backup_homes *out, struct err *err) {
     ARENA_SCOPE;
     uint32_t id = 0;
-    const enum status st = backup_keyspace_id(session, name, &id, err);
+    const enum status st = lookup_keyspace(session, name, &id, err);
     *out = (struct backup_homes){0};
     if (st != STATUS_OK || id == 0) { return st; }
     if (!shard_is_home(id)) {
@@ -50,7 +50,7 @@ enum status backup_home_list(const struct session *session, const char *name,
     Lightcone__V1__KeyspaceHomesRequest request = LIGHTCONE__V1__KEYSPACE_HOMES_REQUEST__INIT;
     request.keyspace = (char *)name;
     Lightcone__V1__KeyspaceHomesResponse *list =
-        CALL(session, KeyspaceHomes, &request, err, BACKUP_RETRY);
+        CALL(session, KeyspaceHomes, &request, err, CALL_RETRY);
     if (list == NULL) { return err->status; }
     for (; out->count < min_u64(list->n_homes, SHARD_HOME_NUMBERS); out->count++) {
         const Lightcone__V1__HomeStatus *it = list->homes[out->count];

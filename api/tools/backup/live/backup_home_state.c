@@ -2,6 +2,7 @@
 #include "api/client/home_state.h"
 #include "api/toolkit/base/progress.h"
 #include "api/toolkit/base/text.h"
+#include "api/toolkit/session/row_scan.h"
 #include "api/tools/backup/format/backup_format.h"
 #include "api/tools/backup/live/backup_live.h"
 
@@ -27,7 +28,7 @@ enum status backup_home_read_progress(const struct session *session, struct back
                                       struct err *err) {
     const uint64_t begin_ns = progress_now_ns();
     enum status st = shard_is_home(session->keyspace) ? scan_progress(session, of, err) : STATUS_OK;
-    while (backup_retries(st, begin_ns)) {
+    while (row_scan_retries(st, begin_ns)) {
         session_note_retry(session, err);
         st = scan_progress(session, of, err);
     }
@@ -50,7 +51,7 @@ bool backup_home_progress(const struct backup_manifest *of, struct crdt_progress
     return is_valid;
 }
 
-enum status backup_home_entries(const struct backup_row *row, uint32_t home, struct crdt *out) {
+enum status backup_home_entries(const struct store_row *row, uint32_t home, struct crdt *out) {
     const struct command_row version = {.found = !row->gone,
                                         .value = row->value,
                                         .version = {row->version},
@@ -60,7 +61,7 @@ enum status backup_home_entries(const struct backup_row *row, uint32_t home, str
 }
 
 // Such a row looks like an empty plain value, but that would have an item.
-bool backup_home_is_tombstone(const struct backup_row *row) {
+bool backup_home_is_tombstone(const struct store_row *row) {
     if (row->state.size == 0 || row->value.size > 0) { return false; }
     struct crdt entries;
     const bool is_tombstone =

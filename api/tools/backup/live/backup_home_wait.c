@@ -33,7 +33,7 @@ json_t *backup_home_positions(const struct session *session, const char *name, u
     json_t *positions = json_object();
     for (;;) {
         Lightcone__V1__KeyspaceHomesResponse *list =
-            CALL(session, KeyspaceHomes, &request, NULL, BACKUP_RETRY);
+            CALL(session, KeyspaceHomes, &request, NULL, CALL_RETRY);
         bool waits = false;
         for (size_t i = 0; list != NULL && i < list->n_homes; i++) {
             if (list->homes[i]->reachable) {
@@ -71,7 +71,7 @@ static enum status await(const struct session *session, const char *name, uint64
     struct wait wait = wait_start(WAIT_FOREVER, POLL_MS);
     for (uint64_t sum = 0;; (void)wait_again(&wait)) {
         Lightcone__V1__KeyspaceHomesResponse *list =
-            CALL(session, KeyspaceHomes, &request, err, BACKUP_RETRY);
+            CALL(session, KeyspaceHomes, &request, err, CALL_RETRY);
         if (list == NULL) { return err->status; }
         struct lag lag = {0};
         for (size_t i = 0; i < list->n_homes; i++) {
@@ -92,9 +92,9 @@ static enum status await(const struct session *session, const char *name, uint64
 
 // Only the entry of a pin has a timestamp above all that a shard has acknowledged.
 static enum status note_present(struct session home, uint64_t *present, struct err *err) {
-    const struct backup_pin_spec pin = {hash64_u64(home.keyspace) | 1, .ttl_ms = PIN_TTL_MS,
+    const struct retain_pin_spec pin = {hash64_u64(home.keyspace) | 1, .ttl_ms = PIN_TTL_MS,
                                         .owner_prefix = "restore by "};
-    const enum status st = backup_set_pin(&home, pin, retain_note_present, present, err);
+    const enum status st = retain_set_pin(&home, pin, retain_note_present, present, err);
     return st == STATUS_OK ? retain_release(&home, pin.id, err) : st;
 }
 

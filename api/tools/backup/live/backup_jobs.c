@@ -54,7 +54,7 @@ enum status backup_ledgers_add(const struct session *session, json_t *ledgers, s
     Lightcone__V1__KeyspaceCreateRequest request = LIGHTCONE__V1__KEYSPACE_CREATE_REQUEST__INIT;
     request.name = (char[]){SHARD_JOBS_KEYSPACE};
     uint32_t keyspace = 0;
-    enum status st = CALL_STATUS(session, KeyspaceCreate, &request, err, BACKUP_RETRY);
+    enum status st = CALL_STATUS(session, KeyspaceCreate, &request, err, CALL_RETRY);
     if (st == STATUS_OK || st == STATUS_ALREADY_EXISTS) {
         st = lc_keyspace(session->client, SHARD_JOBS_KEYSPACE, &keyspace, err);
     }
@@ -67,7 +67,7 @@ enum status backup_ledgers_add(const struct session *session, json_t *ledgers, s
         const struct lc_commit commit = {keyspace, .conditions = &absent, .condition_count = 1,
                                          .mutations = &put, .mutation_count = 1};
         struct lc_reply reply;
-        st = lc_commit_wait(session->client, &commit, BACKUP_RETRY_MS, &reply);
+        st = lc_commit_wait(session->client, &commit, CALL_RETRY_MS, &reply);
         st = session_end_reply(&reply, st == STATUS_CONDITION_FAILED ? STATUS_OK : st,
                                "keyspace " SHARD_JOBS_KEYSPACE ": ", err);
         bytes_unref(value);
@@ -104,7 +104,7 @@ enum status backup_jobs_add(const struct session *session, const json_t *jobs, j
         request.spec = call_unpack(&lightcone__v1__job_spec__descriptor, bytes_slice(packed));
         request.paused = true;
         request.by = by;
-        st = CALL_STATUS(session, JobChange, &request, err, BACKUP_RETRY);
+        st = CALL_STATUS(session, JobChange, &request, err, CALL_RETRY);
         if (st == STATUS_OK) { (void)json_array_append(added, json_object_get(it, "name")); }
         if (st == STATUS_ALREADY_EXISTS) { st = STATUS_OK; }
         bytes_unref(packed);

@@ -5,6 +5,7 @@
 //             tests/cluster/regions/homes_backup_test.py; docs/how-to/backup.md "The whole cluster"
 #pragma once
 
+#include "api/toolkit/follow/follower.h"
 #include "api/toolkit/session/call.h"
 #include "api/toolkit/session/fan_out.h"
 #include "api/toolkit/session/retain.h"
@@ -17,15 +18,12 @@
 #include "txn/crdt/crdt.h"
 
 // --- What the admin calls of backup and restore have in common.
-// Invariants: a call with BACKUP_RETRY is idempotent, or its caller copes with a repetition.
+// Invariants: a call with CALL_RETRY is idempotent, or its caller copes with a repetition.
 // Ownership:  as in api/toolkit/session/call.h. A function that calls starts with ARENA_SCOPE.
 // Thread:     any.
 
-enum { BACKUP_RETRY_MS = 60000 };
-// Options of CALL that outlast the loss of a node.
-#define BACKUP_RETRY .may_repeat = true, .retry_ms = BACKUP_RETRY_MS
 // For the parts of the catalog that a backup saves. It can still be taken without a quorum.
-#define BACKUP_CATALOG BACKUP_RETRY, .freshness = CALL_PREFERS_FRESH
+#define BACKUP_CATALOG CALL_RETRY, .freshness = CALL_PREFERS_FRESH
 
 static inline bool backup_is_unavailable(enum status st) {
     return st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED;
@@ -55,33 +53,21 @@ struct backup_throttle {
     uint64_t owed;  // bytes that are not paid for
     uint64_t due_ns;
 };
-void backup_throttle(struct backup_throttle *self, const struct backup_row *row);
+void backup_throttle(struct backup_throttle *self, const struct store_row *row);
 
 // Fills in name, id, retention, ttl, split keys and definition of the session's keyspace.
 NODISCARD enum status backup_describe(const struct session *session, struct backup_manifest *out,
                                       struct err *err);
 // SNAPSHOT_TOO_OLD: the keyspace was recovered after `at`, so that snapshot may have changed.
-#define BACKUP_RECOVERED "an unsafe recovery may have lost commits"
 NODISCARD enum status backup_check_recovery(const struct session *session, uint64_t at,
                                             struct err *err);
 #define BACKUP_RESET "all nodes were reset to older copies of their files"
 
-struct backup_pin_spec {
-    uint64_t id;
-    uint64_t at;
-    uint64_t ttl_ms;
-    const char *owner_prefix;  // the operator's name follows
-    bool effects;
-    uint64_t until_min;  // as in ShardRetainRequest
-};
 // Returns the owner of a follower that renews its pin this often, or for 0 is stopping. The text
 // belongs to the arena.
 const char *backup_follower_owner(uint32_t interval_s);
 // Returns whether the pin has an interval, and its renewal is not overdue.
 bool backup_pin_is_running(const Lightcone__V1__Pin *pin);
-// Sets or renews a pin on every shard.
-NODISCARD enum status backup_set_pin(const struct session *session, struct backup_pin_spec spec,
-                                     retain_visit_fn visit, void *ctx, struct err *err);
 // Pins all shards at backup->timestamp for a day, under backup->pin or a new id. A timestamp of 0
 // becomes the present: it lies above all that was acknowledged before. SNAPSHOT_TOO_OLD.
 NODISCARD enum status backup_pin(const struct session *session, struct backup_manifest *backup,
@@ -90,25 +76,17 @@ NODISCARD enum status backup_pin(const struct session *session, struct backup_ma
 NODISCARD enum status backup_keep_pin(const struct session *session, struct backup_manifest *backup,
                                       struct err *err);
 
-// Returns whether to retry a read that was first sent at begin_ns, and pauses if so.
-bool backup_retries(enum status st, uint64_t begin_ns);
-
 // Opens the rows of the session's keyspace after `after`. They are those at backup->timestamp, or
 // without a backup the newest of each page. They have their state if the backup has a progress.
-struct backup_source *backup_live_open(const struct session *session,
-                                       struct backup_manifest *backup, struct slice after);
+struct store_source *backup_live_open(const struct session *session, struct backup_manifest *backup,
+                                      struct slice after);
 // Limits such a source to a range before it is read. It borrows the bounds; empty = unbounded.
-void backup_live_limit(struct backup_source *source, struct slice start, struct slice end);
+void backup_live_limit(struct store_source *source, struct slice start, struct slice end);
 // CORRUPT: the session's keyspace had other rows at the backup's timestamp.
 NODISCARD enum status backup_compare_live(struct cli *cli, const struct session *session,
                                           const struct backup_manifest *backup, struct err *err);
 // Returns how many rows of such a source had concurrent values, in its longest pass.
-uint64_t backup_live_rows_with_others(const struct backup_source *source);
-
-// Sets *out to 0 if no keyspace has the name. A bare name finds the first home. Unlike lc_keyspace,
-// it uses no cache.
-NODISCARD enum status backup_keyspace_id(const struct session *session, const char *name,
-                                         uint32_t *out, struct err *err);
+uint64_t backup_live_rows_with_others(const struct store_source *source);
 
 // --- What a backup holds besides rows: pending effects, dead letters and the outcomes of committed
 // transactions.
@@ -124,29 +102,29 @@ NODISCARD enum status backup_keyspace_id(const struct session *session, const ch
 
 // Opens every change of a range in (after, at]. A pin with `pin_effects` must have been held since
 // that time, or reading gives SNAPSHOT_TOO_OLD.
-struct backup_source *backup_records_changed(const struct session *session,
-                                             const struct fan_range *range, uint64_t after,
-                                             uint64_t at);
+struct store_source *backup_records_changed(const struct session *session,
+                                            const struct fan_range *range, uint64_t after,
+                                            uint64_t at);
 // Opens the state that a backup holds; it is empty for those of older releases.
-struct backup_source *backup_records_open(const struct backup_inventory *inventory,
-                                          const struct backup_manifest *backup);
+struct store_source *backup_records_open(const struct backup_inventory *inventory,
+                                         const struct backup_manifest *backup);
 
 // These open the outcomes or the messages among the records. Closing them leaves those open.
-struct backup_source *backup_records_outcomes(struct backup_source *records);
-struct backup_source *backup_records_messages(struct backup_source *records);
+struct store_source *backup_records_outcomes(struct store_source *records);
+struct store_source *backup_records_messages(struct store_source *records);
 
 // Adds a state to the session's keyspace, which must have the topics of of->definition. Skips
 // `gone` records, and may be repeated.
 // CLOCK_AHEAD: the cluster's time is below of->timestamp.
 NODISCARD enum status backup_records_import(struct cli *cli, const struct session *session,
                                             const struct backup_manifest *of,
-                                            struct backup_source *records, struct err *err);
+                                            struct store_source *records, struct err *err);
 
 // Opens the state at backup->timestamp, without outcomes up to backup->records.outcomes_after.
 // Where no pin has kept it, yields what is still there and sets backup->records.inexact.
-struct backup_source *backup_records_of(const struct session *session,
-                                        struct backup_manifest *backup);
-bool backup_record_is_message(const struct backup_row *row);
+struct store_source *backup_records_of(const struct session *session,
+                                       struct backup_manifest *backup);
+bool backup_record_is_message(const struct store_row *row);
 
 // --- Grants, tokens and revoked certificates, saved as JSON arrays.
 // Invariants: restoring only adds, and may be repeated. Tokens are saved as hashes.
@@ -261,10 +239,10 @@ NODISCARD enum status backup_home_read_progress(const struct session *session,
 bool backup_home_progress(const struct backup_manifest *of, struct crdt_progress *out);
 
 // Decodes the entries of a row. The caller deinitializes *out, also after CORRUPT.
-NODISCARD enum status backup_home_entries(const struct backup_row *row, uint32_t home,
+NODISCARD enum status backup_home_entries(const struct store_row *row, uint32_t home,
                                           struct crdt *out);
 // Returns whether a scanned row holds only the remains of a deleted counter.
-bool backup_home_is_tombstone(const struct backup_row *row);
+bool backup_home_is_tombstone(const struct store_row *row);
 
 // --- Waits for the homes of active-active keyspaces to replicate a timestamp.
 // Invariants: a position that was reported is in every later snapshot of that home.
@@ -390,7 +368,7 @@ NODISCARD enum status backup_cluster_list(const struct backup_inventory *invento
 NODISCARD enum status backup_cluster_list_some(const struct backup_inventory *inventory,
                                                json_t *list, uint64_t *unreadable_until,
                                                struct err *err);
-NODISCARD enum status backup_cluster_write(struct backup_store *store, const json_t *cluster,
+NODISCARD enum status backup_cluster_write(struct store *store, const json_t *cluster,
                                            struct err *err);
 bool backup_cluster_is_finished(const json_t *cluster);
 // Returns the finished backup of an item of its "keyspaces", or NULL.

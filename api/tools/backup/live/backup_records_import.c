@@ -42,7 +42,7 @@ static enum status send_request(struct importing *self) {
     request.at = self->of->timestamp;
     request.records = (ProtobufCBinaryData){self->request.size, self->request.data};
     Lightcone__V1__RecordImportResponse *response =
-        CALL(self->session, RecordImport, &request, self->err, BACKUP_RETRY);
+        CALL(self->session, RecordImport, &request, self->err, CALL_RETRY);
     if (response == NULL) { return self->err->status; }
     const struct slice next = slice_make(response->next.data, response->next.len);
     if (next.size > 0 && (self->end.size == 0 || slice_compare(next, buf_slice(&self->end)) < 0)) {
@@ -154,7 +154,7 @@ static enum status add_deleted_topic(struct importing *self, uint32_t id) {
     return STATUS_OK;
 }
 
-static enum status add(struct importing *self, const struct backup_row *row) {
+static enum status add(struct importing *self, const struct store_row *row) {
     struct command_record record = {.key = row->key, .value = row->value};
     struct command_fact fact;
     if (command_fact_decode(&record, &fact) != STATUS_OK) {
@@ -191,7 +191,7 @@ static enum status add(struct importing *self, const struct backup_row *row) {
     return self->batch.size >= BATCH_SIZE ? send_batch(self) : STATUS_OK;
 }
 
-static enum status import(struct importing *self, struct backup_source *records) {
+static enum status import(struct importing *self, struct store_source *records) {
     struct progress progress;
     enum status st = backup_describe(self->session, &self->target, self->err);
     backup_definition_map_topics(self->saved, self->target.definition, self->topics);
@@ -200,7 +200,7 @@ static enum status import(struct importing *self, struct backup_source *records)
     }
     progress_init(&progress, self->cli, "records");
     for (uint64_t count = 0; st == STATUS_OK; count++) {
-        struct backup_row row;
+        struct store_row row;
         st = records->next(records, &row, self->err);
         if (st != STATUS_OK || row.key.size == 0) { break; }
         if (!row.gone) { st = add(self, &row); }
@@ -217,7 +217,7 @@ static enum status import(struct importing *self, struct backup_source *records)
 }
 
 enum status backup_records_import(struct cli *cli, const struct session *session,
-                                  const struct backup_manifest *of, struct backup_source *records,
+                                  const struct backup_manifest *of, struct store_source *records,
                                   struct err *err) {
     if (of->records.inexact) {
         cli_warn(cli, "warning: backup %s: " BACKUP_RECORDS_INEXACT, of->id);

@@ -6,7 +6,7 @@
 #include "txn/command/command_records.h"
 
 struct live {
-    struct backup_source source;  // first
+    struct store_source source;  // first
     const struct session *session;
     struct backup_manifest *backup;  // NULL = an inexact page is an error
     const struct fan_range *range;   // of changes; NULL for a state
@@ -41,7 +41,7 @@ static enum status export_page(struct live *self, struct err *err) {
     request.outcomes_after = self->backup != NULL ? self->backup->records.outcomes_after : 0;
     request.resume = (ProtobufCBinaryData){self->resume.size, self->resume.data};
     Lightcone__V1__RecordExportResponse *page =
-        CALL(self->session, RecordExport, &request, err, BACKUP_RETRY);
+        CALL(self->session, RecordExport, &request, err, CALL_RETRY);
     if (page == NULL) { return err->status; }
     const bool inexact = page->inexact;
     text_add(&self->page, slice_make(page->records.data, page->records.len));
@@ -56,10 +56,10 @@ static enum status export_page(struct live *self, struct err *err) {
     return STATUS_OK;
 }
 
-static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
+static enum status next(struct store_source *source, struct store_row *out, struct err *err) {
     struct live *self = (struct live *)source;
     struct command_record record;
-    *out = (struct backup_row){0};
+    *out = (struct store_row){0};
     while (!command_record_next(&self->unread, &record)) {
         if (self->unread.status != STATUS_OK) {
             return err_set(err, STATUS_CORRUPT, "cannot decode the cluster's records");
@@ -70,12 +70,12 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
         if (st != STATUS_OK) { return st; }
         codec_reader_init(&self->unread, buf_slice(&self->page));
     }
-    *out = (struct backup_row){record.key, record.value, record.version.v,
-                               .gone = record.value.size == 0};
+    *out = (struct store_row){record.key, record.value, record.version.v,
+                              .gone = record.value.size == 0};
     return STATUS_OK;
 }
 
-static void rewind_live(struct backup_source *source) {
+static void rewind_live(struct store_source *source) {
     struct live *self = (struct live *)source;
     self->last = false;
     buf_reset(&self->resume);
@@ -87,16 +87,16 @@ static void rewind_live(struct backup_source *source) {
         &w, &(struct command_export_place){COMMAND_PASS_JOURNAL, .shard = self->range->start});
 }
 
-static void close_live(struct backup_source *source) {
+static void close_live(struct store_source *source) {
     struct live *self = (struct live *)source;
     buf_deinit(&self->resume);
     buf_deinit(&self->page);
     mem_free(self);
 }
 
-struct backup_source *backup_records_changed(const struct session *session,
-                                             const struct fan_range *range, uint64_t after,
-                                             uint64_t at) {
+struct store_source *backup_records_changed(const struct session *session,
+                                            const struct fan_range *range, uint64_t after,
+                                            uint64_t at) {
     struct live *self = mem_alloc(sizeof(*self));
     *self = (struct live){
         {next, rewind_live, close_live}, session, .range = range, .after = after, .at = at};
@@ -106,9 +106,9 @@ struct backup_source *backup_records_changed(const struct session *session,
     return &self->source;
 }
 
-struct backup_source *backup_records_of(const struct session *session,
-                                        struct backup_manifest *backup) {
-    struct backup_source *source = backup_records_changed(session, NULL, 0, backup->timestamp);
+struct store_source *backup_records_of(const struct session *session,
+                                       struct backup_manifest *backup) {
+    struct store_source *source = backup_records_changed(session, NULL, 0, backup->timestamp);
     ((struct live *)source)->backup = backup;
     return source;
 }

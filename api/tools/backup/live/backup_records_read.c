@@ -7,12 +7,12 @@
 #include "txn/command/command_records.h"
 
 struct stored {
-    struct backup_source source;  // first
+    struct store_source source;  // first
     const struct backup_inventory *inventory;
     const struct backup_manifest *newest;
     const struct backup_manifest *current;  // NULL after the last
     struct backup_manifest view;            // of its records
-    struct backup_source *objects;          // NULL until they are read
+    struct store_source *objects;           // NULL until they are read
 };
 
 static void go_to(struct stored *self, const struct backup_manifest *backup) {
@@ -36,7 +36,7 @@ static enum status go_to_parent(struct stored *self, struct err *err) {
     return STATUS_OK;
 }
 
-static enum status read_row(struct stored *self, struct backup_row *out, struct err *err) {
+static enum status read_row(struct stored *self, struct store_row *out, struct err *err) {
     if (self->objects == NULL) {
         self->view = backup_manifest_records(self->current);
         const enum status st =
@@ -48,9 +48,9 @@ static enum status read_row(struct stored *self, struct backup_row *out, struct 
     return st == STATUS_OK && out->key.size == 0 ? go_to_parent(self, err) : st;
 }
 
-static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
+static enum status next(struct store_source *source, struct store_row *out, struct err *err) {
     struct stored *self = (struct stored *)source;
-    *out = (struct backup_row){0};
+    *out = (struct store_row){0};
     while (self->current != NULL) {
         const char *id = self->current->id;
         const enum status st = read_row(self, out, err);
@@ -66,18 +66,18 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     return STATUS_OK;
 }
 
-static void rewind_stored(struct backup_source *source) {
+static void rewind_stored(struct store_source *source) {
     struct stored *self = (struct stored *)source;
     go_to(self, self->newest);
 }
 
-static void close_stored(struct backup_source *source) {
+static void close_stored(struct store_source *source) {
     rewind_stored(source);
     mem_free(source);
 }
 
-struct backup_source *backup_records_open(const struct backup_inventory *inventory,
-                                          const struct backup_manifest *backup) {
+struct store_source *backup_records_open(const struct backup_inventory *inventory,
+                                         const struct backup_manifest *backup) {
     struct stored *self = mem_alloc(sizeof(*self));
     *self =
         (struct stored){{next, rewind_stored, close_stored}, inventory, backup, .current = backup};
@@ -87,20 +87,20 @@ struct backup_source *backup_records_open(const struct backup_inventory *invento
 // --- Outcomes or messages alone
 
 struct kind {
-    struct backup_source source;  // first
-    struct backup_source *records;
+    struct store_source source;  // first
+    struct store_source *records;
     bool messages;
 };
 
-bool backup_record_is_message(const struct backup_row *row) {
+bool backup_record_is_message(const struct store_row *row) {
     const struct command_record record = {.key = row->key, .value = row->value};
     struct command_fact fact;
     return command_fact_decode(&record, &fact) == STATUS_OK && fact.topic != 0;
 }
 
-static enum status next_of_kind(struct backup_source *source, struct backup_row *out,
+static enum status next_of_kind(struct store_source *source, struct store_row *out,
                                 struct err *err) {
-    struct backup_source *records = ((struct kind *)source)->records;
+    struct store_source *records = ((struct kind *)source)->records;
     enum status st = STATUS_OK;
     do {
         st = records->next(records, out, err);
@@ -109,25 +109,25 @@ static enum status next_of_kind(struct backup_source *source, struct backup_row 
     return st;
 }
 
-static void rewind_kind(struct backup_source *source) {
-    struct backup_source *records = ((struct kind *)source)->records;
+static void rewind_kind(struct store_source *source) {
+    struct store_source *records = ((struct kind *)source)->records;
     records->rewind(records);
 }
 
-static void close_kind(struct backup_source *source) {
+static void close_kind(struct store_source *source) {
     mem_free(source);
 }
 
-static struct backup_source *open_kind(struct backup_source *records, bool messages) {
+static struct store_source *open_kind(struct store_source *records, bool messages) {
     struct kind *self = mem_alloc(sizeof(*self));
     *self = (struct kind){{next_of_kind, rewind_kind, close_kind}, records, messages};
     return &self->source;
 }
 
-struct backup_source *backup_records_outcomes(struct backup_source *records) {
+struct store_source *backup_records_outcomes(struct store_source *records) {
     return open_kind(records, false);
 }
 
-struct backup_source *backup_records_messages(struct backup_source *records) {
+struct store_source *backup_records_messages(struct store_source *records) {
     return open_kind(records, true);
 }

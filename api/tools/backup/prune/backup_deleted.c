@@ -171,7 +171,7 @@ static void note_proof(void *ctx, const json_t *snapshot) {
     }
 }
 
-static struct candidate candidate_for(struct backup_store *store, struct backup_verdict *keyspace) {
+static struct candidate candidate_for(struct store *store, struct backup_verdict *keyspace) {
     struct backup_manifest last = {
         .store = store, .keyspace_id = keyspace->keyspace_id, .timestamp = keyspace->timestamp};
     memcpy(last.cluster_id, keyspace->cluster_id, sizeof(last.cluster_id));

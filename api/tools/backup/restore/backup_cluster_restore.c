@@ -124,7 +124,7 @@ static enum status check_name(const struct restoring *self, const struct backup_
     if (args_flag(&self->cli->args, "replace")) { return STATUS_OK; }
     const char *name = backup_home_target(backup, (char[BACKUP_NAME_SIZE]){0});
     uint32_t id = 0;
-    const enum status st = backup_keyspace_id(&self->session, name, &id, err);
+    const enum status st = lookup_keyspace(&self->session, name, &id, err);
     if (st != STATUS_OK || id == 0) { return st; }
     return err_set(err, STATUS_ALREADY_EXISTS,
                    "keyspace %s exists: use --resume to skip it, or --replace", name);
@@ -161,7 +161,7 @@ static enum status check_no_replace(struct restoring *self) {
         const char *name = backup_home_target(self->members[i], (char[BACKUP_NAME_SIZE]){0});
         struct session target = self->session;
         struct backup_staging staging = {0};
-        st = backup_keyspace_id(&target, name, &target.keyspace, &self->err);
+        st = lookup_keyspace(&target, name, &target.keyspace, &self->err);
         if (st == STATUS_OK && target.keyspace != 0) {
             st = backup_staging_find(&target, name, &staging, &self->err);
         }
@@ -308,7 +308,7 @@ static enum status restore_setting(struct restoring *self, const char *name, con
     request.set = (Lightcone__V1__Setting *[]){&setting};
     request.n_set = 1;
     const enum status st =
-        CALL_STATUS(&self->session, ClusterSettings, &request, &self->err, BACKUP_RETRY);
+        CALL_STATUS(&self->session, ClusterSettings, &request, &self->err, CALL_RETRY);
     if (st != STATUS_OK) { return st; }
     if (self->cli->format == CLI_TABLE) {
         (void)fprintf(self->cli->out, "setting %s: %s\n", name, value);

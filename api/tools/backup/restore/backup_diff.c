@@ -11,7 +11,7 @@
 enum { OUTSTANDING = 8192, RETRY_MS = 120000, PASSES_MAX = 8 };
 
 // Gets two rows of a key that differ; one without a key is absent. Returns false to stop.
-typedef bool (*visit_fn)(void *ctx, const struct backup_row *from, const struct backup_row *to);
+typedef bool (*visit_fn)(void *ctx, const struct store_row *from, const struct store_row *to);
 
 struct visitor {
     visit_fn visit;
@@ -23,16 +23,16 @@ static int compare_keys(struct slice a, struct slice b) {
     return a.size == 0 || b.size == 0 ? (a.size == 0) - (b.size == 0) : slice_compare(a, b);
 }
 
-static bool is_dropped(const struct backup_diff *self, const struct backup_row *from) {
+static bool is_dropped(const struct backup_diff *self, const struct store_row *from) {
     return self->drops_locks && backup_locks_is_marked(from);
 }
 
 // Without `to`, that side is empty.
-static enum status walk_sources(struct backup_diff *self, struct backup_source *from,
-                                struct backup_source *to, struct visitor visitor, struct err *err) {
-    static const struct backup_row absent;
-    struct backup_row a = {0};
-    struct backup_row b = {0};
+static enum status walk_sources(struct backup_diff *self, struct store_source *from,
+                                struct store_source *to, struct visitor visitor, struct err *err) {
+    static const struct store_row absent;
+    struct store_row a = {0};
+    struct store_row b = {0};
     struct progress progress;
     enum status st = STATUS_OK;
     int order = 0;
@@ -56,16 +56,16 @@ static enum status walk_sources(struct backup_diff *self, struct backup_source *
 }
 
 static enum status walk(struct backup_diff *self, visit_fn visit, void *ctx, struct err *err) {
-    struct backup_source *from =
+    struct store_source *from =
         backup_keys_open(self->keys, self->range, self->from, self->snapshot);
-    struct backup_source *to = backup_keys_open(self->keys, self->range, self->to, NULL);
+    struct store_source *to = backup_keys_open(self->keys, self->range, self->to, NULL);
     const enum status st = walk_sources(self, from, to, (struct visitor){visit, ctx}, err);
     from->close(from);
     to->close(to);
     return st;
 }
 
-static bool list_row(void *ctx, const struct backup_row *from, const struct backup_row *to) {
+static bool list_row(void *ctx, const struct store_row *from, const struct store_row *to) {
     backup_keys_add(ctx, from->key.size > 0 ? from->key : to->key);
     return !backup_keys_are_all(ctx);
 }
@@ -81,24 +81,24 @@ struct pass {
     struct buf revised;
 };
 
-static bool is_gone(const struct backup_row *row, uint64_t now) {
+static bool is_gone(const struct store_row *row, uint64_t now) {
     return row->key.size == 0 || (row->expires_at != 0 && row->expires_at <= now);
 }
 
-static bool is_left_alone(struct backup_diff *self, const struct backup_row *from,
-                          const struct backup_row *to) {
+static bool is_left_alone(struct backup_diff *self, const struct store_row *from,
+                          const struct store_row *to) {
     return self->locks != NULL && (backup_locks_skip(self->locks, from, to) ||
                                    backup_locks_skip_record(self->locks, from, to));
 }
 
-static bool write_row(void *ctx, const struct backup_row *from, const struct backup_row *to) {
+static bool write_row(void *ctx, const struct store_row *from, const struct store_row *to) {
     struct pass *self = ctx;
     struct backup_diff *diff = self->diff;
     const uint64_t now = lc_session_token(diff->to->client);
     const bool removes = is_gone(from, now) || is_dropped(diff, from);
     if ((removes && is_gone(to, now)) || is_left_alone(diff, from, to)) { return true; }
     const struct pipeline_row removal = {to->key, .deletes = true};
-    struct backup_row row = *from;
+    struct store_row row = *from;
     backup_revision_keep(diff->to, &row, &self->revised);
     const struct pipeline_row put = {from->key, row.value, .type = from->type,
                                      .lifetime = {LIFETIME_UNTIL, from->expires_at}};
@@ -141,7 +141,7 @@ struct previewing {
     void *ctx;
 };
 
-static bool preview_row(void *ctx, const struct backup_row *from, const struct backup_row *to) {
+static bool preview_row(void *ctx, const struct store_row *from, const struct store_row *to) {
     struct previewing *self = ctx;
     const struct session *target = self->diff->to;
     // Without a target, no response has shown the cluster's time.
@@ -157,9 +157,9 @@ static bool preview_row(void *ctx, const struct backup_row *from, const struct b
     return true;
 }
 
-enum status backup_diff_preview(struct backup_diff *self, struct backup_source *rows,
+enum status backup_diff_preview(struct backup_diff *self, struct store_source *rows,
                                 backup_change_fn visit, void *ctx, struct err *err) {
-    struct backup_source *to =
+    struct store_source *to =
         self->to->keyspace != 0 ? backup_scope_open(self->range, self->to, NULL) : NULL;
     const struct visitor visitor = {preview_row, &(struct previewing){self, visit, ctx}};
     const enum status st = walk_sources(self, rows, to, visitor, err);

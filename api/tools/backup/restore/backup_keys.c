@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/toolkit/base/progress.h"
 #include "api/toolkit/base/reason.h"
+#include "api/toolkit/session/row_scan.h"
 #include "api/tools/backup/restore/backup_restore_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"
@@ -52,7 +53,7 @@ void backup_keys_add(struct backup_keys *self, struct slice key) {
 // --- Their rows
 
 struct reader {
-    struct backup_source source;  // first
+    struct store_source source;  // first
     struct lc_client *client;
     struct lc_read read;
     const struct backup_keys_item *first;
@@ -86,35 +87,35 @@ static enum status read_batch(struct reader *self, struct err *err) {
         if (st == STATUS_RESOURCE_EXHAUSTED && read.key_count > 1) {
             read.key_count /= 2;
             self->keys_max = read.key_count;
-        } else if (!backup_retries(st, begin_ns)) {
+        } else if (!row_scan_retries(st, begin_ns)) {
             return err_set(err, st, "%.*s", (int)result->message.size,
                            (const char *)result->message.data);
         }
     }
 }
 
-static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
+static enum status next(struct store_source *source, struct store_row *out, struct err *err) {
     struct reader *self = (struct reader *)source;
-    *out = (struct backup_row){0};
+    *out = (struct store_row){0};
     for (; self->next != NULL && out->key.size == 0; self->next = self->next->hh.next) {
         const enum status st =
             self->index < self->reply.result.row_count ? STATUS_OK : read_batch(self, err);
         if (st != STATUS_OK) { return st; }
         const struct lc_row *row = &self->reply.result.rows[self->index++];
         if (!row->found) { continue; }
-        *out = (struct backup_row){key_of(self->next), row->value, row->version, row->type,
-                                   .expires_at = lc_row_expires_at(row)};
+        *out = (struct store_row){key_of(self->next), row->value, row->version, row->type,
+                                  .expires_at = lc_row_expires_at(row)};
     }
     return STATUS_OK;
 }
 
-static void rewind_reader(struct backup_source *source) {
+static void rewind_reader(struct store_source *source) {
     struct reader *self = (struct reader *)source;
     self->next = self->first;
     self->index = self->reply.result.row_count;
 }
 
-static void close_reader(struct backup_source *source) {
+static void close_reader(struct store_source *source) {
     struct reader *self = (struct reader *)source;
     lc_reply_free(&self->reply);
     mem_free(self);
@@ -140,9 +141,9 @@ static void sort_items(struct backup_keys *self) {
     mem_free(sorted);
 }
 
-struct backup_source *backup_keys_open(struct backup_keys *self, const struct backup_scope *range,
-                                       const struct session *session,
-                                       struct backup_manifest *snapshot) {
+struct store_source *backup_keys_open(struct backup_keys *self, const struct backup_scope *range,
+                                      const struct session *session,
+                                      struct backup_manifest *snapshot) {
     if (backup_keys_are_all(self)) { return backup_scope_open(range, session, snapshot); }
     sort_items(self);
     struct reader *reader = mem_alloc(sizeof(*reader));

@@ -33,7 +33,7 @@ enum status backup_outbox_undo(struct backup_outbox *self, struct err *err) {
 // --- The saved records that the target needs
 
 // Returns false for anything but a message or a dead letter.
-static bool decode(const struct backup_row *row, struct command_fact *out) {
+static bool decode(const struct store_row *row, struct command_fact *out) {
     const struct command_record record = {.key = row->key, .value = row->value};
     return command_fact_decode(&record, out) == STATUS_OK && out->topic != 0;
 }
@@ -41,7 +41,7 @@ static bool decode(const struct backup_row *row, struct command_fact *out) {
 // Its own backup adds only the messages that it has lost. Replaces *records with what to add. The
 // caller closes `consumed`, whatever the status.
 static enum status find_missing(const struct backup_outbox *self, struct backup_consumed *consumed,
-                                struct backup_source **records, struct err *err) {
+                                struct store_source **records, struct err *err) {
     backup_consumed_init(consumed, *records);
     if (self->foreign || self->target->keyspace == 0) { return STATUS_OK; }
     *records = &consumed->source;
@@ -49,11 +49,11 @@ static enum status find_missing(const struct backup_outbox *self, struct backup_
 }
 
 // Counts the pending messages, and appends the topics of all messages to `topics`.
-static enum status survey(struct backup_outbox *self, struct backup_source *records,
+static enum status survey(struct backup_outbox *self, struct store_source *records,
                           const json_t *definition, json_t *topics, struct err *err) {
     const json_t *saved = json_object_get(definition, "topics");
     bool used[COMMAND_TOPICS_MAX] = {0};
-    struct backup_row row;
+    struct store_row row;
     enum status st = STATUS_OK;
     while ((st = records->next(records, &row, err)) == STATUS_OK && row.key.size > 0) {
         struct command_fact fact;
@@ -71,7 +71,7 @@ static enum status survey(struct backup_outbox *self, struct backup_source *reco
     return st;
 }
 
-enum status backup_outbox_count(struct backup_outbox *self, struct backup_source *records,
+enum status backup_outbox_count(struct backup_outbox *self, struct store_source *records,
                                 struct err *err) {
     struct backup_consumed consumed;
     enum status st = find_missing(self, &consumed, &records, err);
@@ -82,7 +82,7 @@ enum status backup_outbox_count(struct backup_outbox *self, struct backup_source
 
 // A topic that was deleted since the target's own backup returns only with its messages.
 static enum status add_missing(struct backup_outbox *self, struct cli *cli,
-                               const struct backup_manifest *staged, struct backup_source *missing,
+                               const struct backup_manifest *staged, struct store_source *missing,
                                struct err *err) {
     json_t *used = json_object();
     json_t *topics = cli_json_array(used, "topics");
@@ -110,8 +110,8 @@ enum status backup_outbox_restore(struct backup_outbox *self, struct cli *cli,
     enum status st = backup_describe(staging, &staged, err);
     if (st == STATUS_OK &&
         (self->foreign || json_array_size(json_object_get(staged.definition, "topics")) > 0)) {
-        struct backup_source *records = backup_records_of(staging, &staged);
-        struct backup_source *missing = records;
+        struct store_source *records = backup_records_of(staging, &staged);
+        struct store_source *missing = records;
         struct backup_consumed consumed;
         st = find_missing(self, &consumed, &missing, err);
         if (st == STATUS_OK) { st = add_missing(self, cli, &staged, missing, err); }

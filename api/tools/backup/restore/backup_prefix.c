@@ -104,7 +104,7 @@ static void note_message(void *ctx, const char *topic, const Lightcone__V1__Wait
     *(segment != NULL ? &self->logged[segment - self->log.segments] : &self->unchecked) = commit;
 }
 
-static enum status note_entry(void *ctx, enum backup_entry kind, const struct backup_row *row,
+static enum status note_entry(void *ctx, enum backup_entry kind, const struct store_row *row,
                               struct err *err) {
     struct outsiders *self = ctx;
     (void)err;

@@ -264,7 +264,7 @@ static enum status apply_settings(struct run *self) {
     } else if (request.policy == NULL) {
         return STATUS_OK;
     }
-    return CALL_STATUS(&self->target.session, KeyspaceAlter, &request, &self->err, BACKUP_RETRY);
+    return CALL_STATUS(&self->target.session, KeyspaceAlter, &request, &self->err, CALL_RETRY);
 }
 
 // Another run may have reopened the target and emptied the staged outbox. Nothing is left to do.
@@ -273,7 +273,7 @@ static enum status undo_messages(struct run *self, struct backup_outbox *outbox)
         return backup_outbox_undo(outbox, &self->err);
     }
     struct backup_manifest staged = {.timestamp = self->staging.fence.frozen};
-    struct backup_source *records = backup_records_of(&self->staging.session, &staged);
+    struct store_source *records = backup_records_of(&self->staging.session, &staged);
     struct backup_pending saved = {.at = outbox->timestamp};
     struct side now = self->target;
     keyset_init(&saved.names);

@@ -19,8 +19,8 @@ static enum state state_of(const struct session *target, const char *into,
     Lightcone__V1__KeyspaceFenceResponse *fence = NULL;
     struct err err;
     uint32_t id = 0;
-    if (backup_keyspace_id(target, staging->name, &id, &err) != STATUS_OK || id == staging->id ||
-        backup_keyspace_id(target, into, &id, &err) != STATUS_OK) {
+    if (lookup_keyspace(target, staging->name, &id, &err) != STATUS_OK || id == staging->id ||
+        lookup_keyspace(target, into, &id, &err) != STATUS_OK) {
         return RESUMABLE;
     }
     if (id == staging->id) { return FINISHED; }
@@ -126,7 +126,7 @@ bool backup_replace_take_over(struct cli *cli, const struct backup_restore *spec
     *out_exit = session_open(cli, &(struct session_options){.raw = true}, &target);
     if (*out_exit != CLI_OK) { return true; }
     target.notice = &(struct session_notice){cli, spec->into, .advice = BACKUP_RESTORE_LOST_SHARD};
-    enum status st = backup_keyspace_id(&target, spec->into, &target.keyspace, &err);
+    enum status st = lookup_keyspace(&target, spec->into, &target.keyspace, &err);
     if (st == STATUS_OK) { st = backup_staging_find(&target, spec->into, &staging, &err); }
     target.notice = NULL;
     const bool is_refused = st == STATUS_OK && staging.sealed && !spec->abort &&

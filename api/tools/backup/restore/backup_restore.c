@@ -79,7 +79,7 @@ struct restoring {
     struct backup_restore narrowed;   // the spec, once it has sources for its range
     struct backup_report report;
     char name[BACKUP_NAME_SIZE];
-    struct backup_row row;  // at which the source stands
+    struct store_row row;   // at which the source stands
     struct buf record;      // its value, if add_metadata made that
     struct buf revised;     // or if it has gained its mod revision
     struct digest written;  // the rows before it
@@ -198,7 +198,7 @@ static enum status find_target(struct restoring *self) {
     char cluster_id[BACKUP_CLUSTER_ID_SIZE];
     self->target = self->session;
     enum status st =
-        backup_keyspace_id(&self->session, spec->into, &self->target.keyspace, &self->err);
+        lookup_keyspace(&self->session, spec->into, &self->target.keyspace, &self->err);
     if (st != STATUS_OK || self->target.keyspace == 0) { return st; }
     if (!spec->replace) {
         return err_set(&self->err, STATUS_ALREADY_EXISTS,
@@ -243,7 +243,7 @@ static enum status narrow(struct restoring *self) {
                                               &spec->range,  spec->of->timestamp,
                                               UINT64_MAX,    .keeps_messages = spec->keep_effects,
                                               .spec = spec,  .foreign = self->foreign};
-    struct backup_row first = {0};
+    struct store_row first = {0};
     self->narrowed = *spec;
     self->narrowed.rows = backup_scope_rows(&spec->range, spec->rows);
     if (spec->records != NULL) {
@@ -265,7 +265,7 @@ static enum status choose_kind(struct restoring *self, struct backup_homes *out_
     struct session target = self->session;
     enum status st = backup_home_regions(self->cli, &self->session, spec, out_regions, &self->err);
     if (st == STATUS_OK && spec->replace) {
-        st = backup_keyspace_id(&self->session, spec->into, &target.keyspace, &self->err);
+        st = lookup_keyspace(&self->session, spec->into, &target.keyspace, &self->err);
     }
     if (st == STATUS_OK) { st = check_kind(self, target.keyspace, out_regions->count > 0); }
     if (st != STATUS_OK) { return st; }
@@ -324,7 +324,7 @@ static enum status step(struct restoring *self) {
     } while (st == STATUS_OK &&
              (self->row.gone ||
               (!self->in_place &&
-               backup_locks_skip(&self->report.locks, &self->row, &(struct backup_row){0}))));
+               backup_locks_skip(&self->report.locks, &self->row, &(struct store_row){0}))));
     self->row.stock = false;  // here any counter can have a minimum
     if (st == STATUS_OK && self->mode.records && self->row.key.size > 0 && self->row.type == 0) {
         add_metadata(self);
@@ -351,8 +351,8 @@ static enum status ask_time(struct restoring *self) {
 // Moves the source from its beginning to the first row that the keyspace should have and has not.
 // *out_equal: there is none, and the keyspace has no other rows.
 static enum status compare(struct restoring *self, bool *out_equal) {
-    struct backup_source *there = backup_scope_open_staged(&self->spec->range, &self->session);
-    struct backup_row row = {0};
+    struct store_source *there = backup_scope_open_staged(&self->spec->range, &self->session);
+    struct store_row row = {0};
     enum status st = step(self);
     if (st == STATUS_OK) { st = there->next(there, &row, &self->err); }
     while (st == STATUS_OK && self->row.key.size > 0) {
@@ -383,7 +383,7 @@ static enum status pass_what_is_there(struct restoring *self) {
 // Returns false when the pipeline has failed.
 static bool put(struct restoring *self, struct pipeline *pipeline,
                 struct backup_throttle *throttle) {
-    const struct backup_row *row = &self->row;
+    const struct store_row *row = &self->row;
     // The keyspace gets its ttl with its name, or else before it is sealed.
     const struct lifetime end = {row->expires_at != 0 || self->in_place ? LIFETIME_UNTIL
                                                                         : LIFETIME_DEFAULT,
@@ -426,7 +426,7 @@ static enum status read_back(struct restoring *self) {
         self->ending = self->ended = 0;
         st = compare(self, &equal);
     } else {
-        struct backup_source *there = backup_scope_open_staged(&self->spec->range, &self->session);
+        struct store_source *there = backup_scope_open_staged(&self->spec->range, &self->session);
         struct digest found;
         st = backup_source_drain(self->cli, there, &found, &self->err);
         equal = backup_digests_equal(&found, &self->written);
@@ -448,7 +448,7 @@ static enum status merge_homes(struct restoring *self) {
 
 static enum status import_records(struct restoring *self) {
     const struct backup_restore *spec = self->spec;
-    struct backup_source *messages = backup_records_messages(spec->records);
+    struct store_source *messages = backup_records_messages(spec->records);
     const enum status st =
         backup_records_import(self->cli, &self->session, spec->of,
                               keeps_outcomes(self) ? messages : spec->records, &self->err);
@@ -479,7 +479,7 @@ static enum status add_contents(struct restoring *self) {
 static bool has_name(struct restoring *self) {
     uint32_t id = 0;
     struct err err;
-    return backup_keyspace_id(&self->session, self->spec->into, &id, &err) == STATUS_OK &&
+    return lookup_keyspace(&self->session, self->spec->into, &id, &err) == STATUS_OK &&
            id == self->session.keyspace;
 }
 
@@ -505,7 +505,7 @@ static enum status give_settings_and_name(struct restoring *self) {
         request.options = backup_definition_options(&self->session, settings->definition, &options);
     }
     Lightcone__V1__KeyspaceAlterResponse *response =
-        CALL(&self->session, KeyspaceAlter, &request, &self->err, BACKUP_RETRY);
+        CALL(&self->session, KeyspaceAlter, &request, &self->err, CALL_RETRY);
     for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
         cli_warn(self->cli, "warning: %s", response->warnings[i]);
     }

@@ -26,9 +26,9 @@ bool backup_keys_are_all(const struct backup_keys *self);
 
 // Opens the rows with these keys, which lie in the range, as backup_live_open does. The client must
 // belong to a restore's run: other point reads return no types.
-struct backup_source *backup_keys_open(struct backup_keys *self, const struct backup_scope *range,
-                                       const struct session *session,
-                                       struct backup_manifest *snapshot);
+struct store_source *backup_keys_open(struct backup_keys *self, const struct backup_scope *range,
+                                      const struct session *session,
+                                      struct backup_manifest *snapshot);
 
 // --- Compares two keyspaces, and makes one equal to the other.
 // Invariants: memory does not grow with the rows. When a function returns OK, all of its commits
@@ -57,7 +57,7 @@ NODISCARD enum status backup_diff_write(struct backup_diff *self, struct err *er
 // Gets a key that would be written, and whether it has a row before and after.
 typedef void (*backup_change_fn)(void *ctx, struct slice key, bool exists, bool remains);
 // Compares `rows` with the range of `to`, whose keyspace may be 0. Needs no `from` or `keys`.
-NODISCARD enum status backup_diff_preview(struct backup_diff *self, struct backup_source *rows,
+NODISCARD enum status backup_diff_preview(struct backup_diff *self, struct store_source *rows,
                                           backup_change_fn visit, void *ctx, struct err *err);
 
 // --- Makes the messages of a range agree with its restored rows.
@@ -88,7 +88,7 @@ NODISCARD enum status backup_outbox_restore(struct backup_outbox *self, struct c
                                             const struct session *staging, uint64_t at,
                                             struct err *err);
 // Counts the saved messages that this would make pending.
-NODISCARD enum status backup_outbox_count(struct backup_outbox *self, struct backup_source *records,
+NODISCARD enum status backup_outbox_count(struct backup_outbox *self, struct store_source *records,
                                           struct err *err);
 
 // --- Refuses a prefix whose restore would leave the other keys inconsistent with it.

@@ -16,8 +16,8 @@ enum { HISTORY_WAIT_MS = 30000, LEAD_US_MAX = 60000000 };
 
 static enum status is_empty(const struct session *session, struct backup_manifest *snapshot,
                             bool *out, struct err *err) {
-    struct backup_source *rows = backup_live_open(session, snapshot, SLICE_EMPTY);
-    struct backup_row row = {0};
+    struct store_source *rows = backup_live_open(session, snapshot, SLICE_EMPTY);
+    struct store_row row = {0};
     const enum status st = rows->next(rows, &row, err);
     *out = row.key.size == 0;
     rows->close(rows);
@@ -102,8 +102,8 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
     backup_live_limit(spec.rows, backup_scope_start(&spec.range), backup_scope_end(&spec.range));
     // Messages stay with the source, whose consumers keep delivering them.
     struct backup_manifest outbox = {.timestamp = moment.timestamp};
-    struct backup_source *records = backup_records_of(source, &outbox);
-    struct backup_source *outcomes = backup_records_outcomes(records);
+    struct store_source *records = backup_records_of(source, &outbox);
+    struct store_source *outcomes = backup_records_outcomes(records);
     if (!args_flag(&cli->args, "rows-only")) { spec.records = outcomes; }
     const enum cli_exit exit =
         st == STATUS_OK

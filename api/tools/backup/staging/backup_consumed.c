@@ -13,7 +13,7 @@ static struct slice name_of_shown(const Lightcone__V1__WaitingEffect *it, struct
 }
 
 // Returns false for anything but a message or a dead letter.
-static bool name_saved(const struct backup_row *row, struct buf *name, bool *is_dead) {
+static bool name_saved(const struct store_row *row, struct buf *name, bool *is_dead) {
     const struct command_record record = {.key = row->key, .value = row->value};
     struct command_fact fact;
     struct command_outbox_row message;
@@ -27,9 +27,9 @@ static bool name_saved(const struct backup_row *row, struct buf *name, bool *is_
     return true;
 }
 
-enum status backup_pending_add(struct backup_pending *self, struct backup_source *records,
+enum status backup_pending_add(struct backup_pending *self, struct store_source *records,
                                struct err *err) {
-    struct backup_row row;
+    struct store_row row;
     struct buf name;
     enum status st = STATUS_OK;
     buf_init(&name, TEXT_BUF_MAX);
@@ -60,7 +60,7 @@ static void note_present(void *ctx, const char *topic, const Lightcone__V1__Wait
 }
 
 // Counts a message that it admits.
-static bool admit(struct backup_consumed *self, const struct backup_row *row) {
+static bool admit(struct backup_consumed *self, const struct store_row *row) {
     bool is_dead = false;
     if (!name_saved(row, &self->name, &is_dead) ||
         keyset_has(&self->present, buf_slice(&self->name))) {
@@ -70,7 +70,7 @@ static bool admit(struct backup_consumed *self, const struct backup_row *row) {
     return true;
 }
 
-static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
+static enum status next(struct store_source *source, struct store_row *out, struct err *err) {
     struct backup_consumed *self = (struct backup_consumed *)source;
     enum status st = STATUS_OK;
     do {
@@ -79,19 +79,19 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     return st;
 }
 
-static void rewind_consumed(struct backup_source *source) {
+static void rewind_consumed(struct store_source *source) {
     struct backup_consumed *self = (struct backup_consumed *)source;
     self->records->rewind(self->records);
     self->pending = 0;
 }
 
-static void close_consumed(struct backup_source *source) {
+static void close_consumed(struct store_source *source) {
     struct backup_consumed *self = (struct backup_consumed *)source;
     keyset_deinit(&self->present);
     buf_deinit(&self->name);
 }
 
-void backup_consumed_init(struct backup_consumed *self, struct backup_source *records) {
+void backup_consumed_init(struct backup_consumed *self, struct store_source *records) {
     *self = (struct backup_consumed){{next, rewind_consumed, close_consumed}, .records = records};
     keyset_init(&self->present);
     buf_init(&self->name, TEXT_BUF_MAX);

@@ -59,7 +59,7 @@ static enum status amend_page(const struct session *session, struct backup_effec
     }
     if (request.n_effects == 0) { return STATUS_OK; }
     Lightcone__V1__OutboxAmendResponse *response =
-        CALL(session, OutboxAmend, &request, err, BACKUP_RETRY);
+        CALL(session, OutboxAmend, &request, err, CALL_RETRY);
     if (response == NULL) { return err->status; }
     const bool locked = response->locked > 0;
     effects->amended += response->amended;
@@ -94,7 +94,7 @@ static enum status amend_topic(const struct session *session, struct backup_effe
     const size_t mark = arena_mark();
     do {
         const Lightcone__V1__OutboxShowResponse *page =
-            CALL(session, OutboxShow, &request, err, BACKUP_RETRY);
+            CALL(session, OutboxShow, &request, err, CALL_RETRY);
         if (page == NULL) { return err->status; }
         arena_release(mark, page);
         request.resume = page->resume;
@@ -134,7 +134,7 @@ enum status backup_effects_amend(const struct session *session, struct backup_ef
     ARENA_SCOPE;
     Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
     request.keyspace = (char *)effects->keyspace;
-    Lightcone__V1__TopicListResponse *list = CALL(session, TopicList, &request, err, BACKUP_RETRY);
+    Lightcone__V1__TopicListResponse *list = CALL(session, TopicList, &request, err, CALL_RETRY);
     if (list == NULL) { return err->status; }
     enum status st = STATUS_OK;
     effects->topic_count = list->n_topics;

@@ -28,12 +28,12 @@ const struct backup_manifest *backup_fallback_base(const struct backup_inventory
 }
 
 struct fallback {
-    struct backup_source source;  // first
+    struct store_source source;  // first
     struct cli *cli;
     const struct backup_inventory *inventory;
     const struct backup_manifest *base;
     uint64_t until;
-    struct backup_source *rows;
+    struct store_source *rows;
     // The rows of this pass.
     uint64_t count;
     struct digest digest;
@@ -60,7 +60,7 @@ static bool go_back(struct fallback *self, struct backup_replay *out, struct err
 // Reads as many rows as the damaged base has supplied.
 static enum status catch_up(struct fallback *self, bool *out_equal, struct err *err) {
     struct digest digest = {0};
-    struct backup_row row = {0};
+    struct store_row row = {0};
     enum status st = STATUS_OK;
     for (uint64_t i = 0; i < self->count && st == STATUS_OK; i++) {
         st = self->rows->next(self->rows, &row, err);
@@ -70,11 +70,11 @@ static enum status catch_up(struct fallback *self, bool *out_equal, struct err *
     return st;
 }
 
-static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
+static enum status next(struct store_source *source, struct store_row *out, struct err *err) {
     struct fallback *self = (struct fallback *)source;
     enum status st = self->rows->next(self->rows, out, err);
     for (struct backup_replay replay; backup_is_damage(st) && go_back(self, &replay, err);) {
-        struct backup_source *damaged = self->rows;
+        struct store_source *damaged = self->rows;
         bool equal = false;
         self->rows = replay.rows;
         replay.rows = damaged;
@@ -95,14 +95,14 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     return st;
 }
 
-static void rewind_fallback(struct backup_source *source) {
+static void rewind_fallback(struct store_source *source) {
     struct fallback *self = (struct fallback *)source;
     self->rows->rewind(self->rows);
     self->count = 0;
     digest_init(&self->digest);
 }
 
-static void close_fallback(struct backup_source *source) {
+static void close_fallback(struct store_source *source) {
     struct fallback *self = (struct fallback *)source;
     self->rows->close(self->rows);
     mem_free(self);

@@ -40,7 +40,7 @@ static void offer(struct newest *self, json_t *definition, uint64_t at) {
     self->at = at;
 }
 
-static enum status take_settings(void *ctx, enum backup_entry kind, const struct backup_row *row,
+static enum status take_settings(void *ctx, enum backup_entry kind, const struct store_row *row,
                                  struct err *err) {
     json_t **settings = ctx;
     (void)err;

@@ -10,36 +10,36 @@
 
 #include <inttypes.h>
 
-static bool is_lock(const struct backup_row *row, uint64_t written) {
+static bool is_lock(const struct store_row *row, uint64_t written) {
     const uint64_t ttl_max = (LC_LOCK_TTL_MS_MAX * UINT64_C(1000)) << HLC_LOGICAL_BITS;
     return row->expires_at != 0 && row->expires_at <= written + ttl_max &&
            lock_value_has_form(row->value) && lock_value_is_marked(row->value);
 }
 
-bool backup_locks_is_marked(const struct backup_row *row) {
+bool backup_locks_is_marked(const struct store_row *row) {
     return is_lock(row, row->version);
 }
 
-bool backup_locks_skip(struct backup_locks *self, const struct backup_row *restored,
-                       const struct backup_row *present) {
+bool backup_locks_skip(struct backup_locks *self, const struct store_row *restored,
+                       const struct store_row *present) {
     const bool locked = is_lock(restored, self->timestamp) || backup_locks_is_marked(present);
     self->marked += locked;
     return locked;
 }
 
-static bool is_reserved(const struct backup_row *row) {
+static bool is_reserved(const struct store_row *row) {
     return row->type == LC_RECORD && slice_has_prefix(row->key, COMMAND_RESERVED_PREFIX);
 }
 
-static bool is_leased(const struct backup_row *row) {
+static bool is_leased(const struct store_row *row) {
     if (row->type != LC_RECORD) { return false; }
     struct codec_reader r;
     codec_reader_init(&r, row->value);
     return command_meta_decode(&r).lease != 0;
 }
 
-bool backup_locks_skip_record(struct backup_locks *self, const struct backup_row *restored,
-                              const struct backup_row *present) {
+bool backup_locks_skip_record(struct backup_locks *self, const struct store_row *restored,
+                              const struct store_row *present) {
     if (is_reserved(restored) || is_reserved(present)) { return true; }
     const bool leased = is_leased(restored) || is_leased(present);
     self->leased += leased;

@@ -32,7 +32,7 @@ static uint64_t newest(const struct backup_topics *self, uint64_t id) {
     return (uint64_t)json_integer_value(json_object_get(self->newest, key_of(id, key)));
 }
 
-static void backup_topics_note(struct backup_topics *self, const struct backup_row *record) {
+static void backup_topics_note(struct backup_topics *self, const struct store_row *record) {
     char key[TEXT_SIZE];
     struct command_fact fact;
     const struct command_record stored = {.key = record->key, .value = record->value};
@@ -119,7 +119,7 @@ struct fence_search {
     uint64_t before;  // the last time before the fences that contain `at`
 };
 
-static enum status note_fence(void *ctx, enum backup_entry kind, const struct backup_row *row,
+static enum status note_fence(void *ctx, enum backup_entry kind, const struct store_row *row,
                               struct err *err) {
     struct fence_search *self = ctx;
     (void)err;
@@ -176,15 +176,15 @@ enum status backup_replay_check(const struct backup_manifest *backup, uint64_t u
 struct replaying {
     struct backup_manifest *state;
     uint64_t after;  // earlier changes have been taken
-    struct backup_sort *rows;
-    struct backup_sort *records;
+    struct store_sort *rows;
+    struct store_sort *records;
     struct backup_topics topics;
     json_t *progress;  // of a home; NULL if the backup or a segment lacks its state
 };
 
 // Settings are saved at the end of a segment. Of later ones only the topics count: an effect may
 // need one that was created during the segment.
-static enum status take_settings(struct replaying *self, const struct backup_row *row) {
+static enum status take_settings(struct replaying *self, const struct store_row *row) {
     struct backup_manifest *state = self->state;
     json_t *settings = json_loadb((const char *)row->value.data, row->value.size, 0, NULL);
     json_t *definition = NULL;
@@ -213,7 +213,7 @@ static enum status take_settings(struct replaying *self, const struct backup_row
     return valid ? STATUS_OK : STATUS_CORRUPT;
 }
 
-static enum status take(void *ctx, enum backup_entry kind, const struct backup_row *row,
+static enum status take(void *ctx, enum backup_entry kind, const struct store_row *row,
                         struct err *err) {
     struct replaying *self = ctx;
     if (kind == BACKUP_ENTRY_SETTINGS) { return take_settings(self, row); }
@@ -229,20 +229,20 @@ static enum status take(void *ctx, enum backup_entry kind, const struct backup_r
     }
     if (kind == BACKUP_ENTRY_RECORD) {
         backup_topics_note(&self->topics, row);
-        return backup_sort_add(self->records, row, err);
+        return store_sort_add(self->records, row, err);
     }
     self->state->ending_rows += row->expires_at != 0;
-    return backup_sort_add(self->rows, row, err);
+    return store_sort_add(self->rows, row, err);
 }
 
-static enum status take_saved_records(struct replaying *self, struct backup_source *records,
+static enum status take_saved_records(struct replaying *self, struct store_source *records,
                                       struct err *err) {
-    struct backup_row row;
+    struct store_row row;
     enum status st = STATUS_OK;
     while (st == STATUS_OK && (st = records->next(records, &row, err)) == STATUS_OK &&
            row.key.size > 0) {
         backup_topics_note(&self->topics, &row);
-        st = backup_sort_add(self->records, &row, err);
+        st = store_sort_add(self->records, &row, err);
     }
     records->close(records);
     return st;
@@ -254,12 +254,12 @@ enum status backup_replay_open(const struct backup_inventory *inventory,
     struct replaying self = {
         &out->state,
         backup->timestamp,
-        backup_sort_create(backup, SORT_MEMORY_SIZE),
-        backup_sort_create(backup, SORT_MEMORY_SIZE),
+        store_sort_create(&backup->store->key, backup->compressed, SORT_MEMORY_SIZE),
+        store_sort_create(&backup->store->key, backup->compressed, SORT_MEMORY_SIZE),
         {.earlier_at = backup->timestamp, .current_at = backup->timestamp},
         json_incref(json_object_get(backup->definition, BACKUP_HOME_PROGRESS))};
     struct backup_log log = {0};
-    struct backup_source *saved = NULL;
+    struct store_source *saved = NULL;
     out->state = *backup;
     out->state.definition = json_copy(backup->definition);
     enum status st = backup_log_open(&log, backup, err);
@@ -282,8 +282,8 @@ enum status backup_replay_open(const struct backup_inventory *inventory,
     (void)json_object_del(out->state.definition, BACKUP_HOME_PROGRESS);
     (void)json_object_set_new(out->state.definition, BACKUP_HOME_PROGRESS, self.progress);
     backup_topics_finish(&self.topics, out->state.definition);
-    out->rows = backup_sort_finish(self.rows, saved, out->state.timestamp);
-    out->records = backup_sort_finish(self.records, NULL, out->state.timestamp);
+    out->rows = store_sort_finish(self.rows, saved, out->state.timestamp);
+    out->records = store_sort_finish(self.records, NULL, out->state.timestamp);
     backup_log_deinit(&log);
     return st;
 }
@@ -296,7 +296,7 @@ void backup_replay_close(struct backup_replay *self) {
 
 enum status backup_replay_verify_base(struct cli *cli, const struct backup_inventory *inventory,
                                       const struct backup_manifest *backup, struct err *err) {
-    struct backup_source *source = NULL;
+    struct store_source *source = NULL;
     struct digest digest;
     enum status st = backup_source_open(inventory, backup, &source, err);
     if (st == STATUS_OK) { st = backup_source_drain(cli, source, &digest, err); }

@@ -100,8 +100,8 @@ static bool has_prefix(const struct session *session, json_t *unfinished) {
         struct backup_progress progress;
         struct err err;
         uint32_t id = 0;
-        if (backup_keyspace_id(session, json_object_iter_key(it), &id, &err) == STATUS_OK &&
-            id != 0 && backup_progress_read(session, id, &progress, &err) == STATUS_OK &&
+        if (lookup_keyspace(session, json_object_iter_key(it), &id, &err) == STATUS_OK && id != 0 &&
+            backup_progress_read(session, id, &progress, &err) == STATUS_OK &&
             !backup_scope_is_all(&progress.range)) {
             return true;
         }
@@ -191,7 +191,7 @@ static enum status find_newest(const struct session *session, const struct backu
         target.notice =
             &(struct session_notice){all->cli, backup_home_target(all->members[i], name),
                                      .advice = all->swap ? NULL : BACKUP_RESTORE_LOST_SHARD};
-        st = backup_keyspace_id(session, name, &target.keyspace, err);
+        st = lookup_keyspace(session, name, &target.keyspace, err);
         if (st == STATUS_OK) { st = find_finished(&target, all->swap, &last, err); }
         if (last.restore <= newest->restore) { continue; }
         if ((last.plan.flags & BACKUP_PLAN_ALL) != 0) {

@@ -7,7 +7,7 @@
 #include "txn/command/command_meta.h"
 
 // Returns false unless the row is a user's etcd key. Its metadata then has a mod revision.
-static bool decode(const struct backup_row *row, struct command_meta *meta, struct slice *value) {
+static bool decode(const struct store_row *row, struct command_meta *meta, struct slice *value) {
     if (row->type != LC_RECORD || slice_has_prefix(row->key, COMMAND_RESERVED_PREFIX)) {
         return false;
     }
@@ -21,7 +21,7 @@ static bool decode(const struct backup_row *row, struct command_meta *meta, stru
     return r.status == STATUS_OK && meta->version != 0;
 }
 
-void backup_revision_keep(const struct session *to, struct backup_row *row, struct buf *scratch) {
+void backup_revision_keep(const struct session *to, struct store_row *row, struct buf *scratch) {
     struct command_meta meta;
     struct slice value;
     if (to->cluster_version < CLUSTER_VERSION_MOD_REVISIONS || !decode(row, &meta, &value)) {
@@ -33,7 +33,7 @@ void backup_revision_keep(const struct session *to, struct backup_row *row, stru
     row->value = buf_slice(scratch);
 }
 
-bool backup_revisions_equal(const struct backup_row *a, const struct backup_row *b) {
+bool backup_revisions_equal(const struct store_row *a, const struct store_row *b) {
     struct command_meta x;
     struct command_meta y;
     struct slice values[2];

@@ -64,19 +64,19 @@ struct backup_manifest backup_scope_cuts(const struct backup_scope *self,
 // --- Sources
 
 struct filter {
-    struct backup_source source;  // first
-    struct backup_source *input;
+    struct store_source source;  // first
+    struct store_source *input;
     bool owns_input;
     const struct backup_scope *range;
     // Returns whether to show the row, which it may change.
-    bool (*admit)(struct filter *self, struct backup_row *row);
+    bool (*admit)(struct filter *self, struct store_row *row);
     bool has_peeked;
-    struct backup_row peeked;
+    struct store_row peeked;
     bool doubts;
     uint8_t outcome[COMMAND_FACT_VALUE_SIZE_MAX];
 };
 
-static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
+static enum status next(struct store_source *source, struct store_row *out, struct err *err) {
     struct filter *self = (struct filter *)source;
     enum status st = STATUS_OK;
     if (self->has_peeked) {
@@ -90,7 +90,7 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     return st;
 }
 
-enum status backup_scope_peek(struct backup_source *rows, struct backup_row *out, struct err *err) {
+enum status backup_scope_peek(struct store_source *rows, struct store_row *out, struct err *err) {
     struct filter *self = (struct filter *)rows;
     const enum status st = next(rows, out, err);
     self->has_peeked = st == STATUS_OK;
@@ -98,34 +98,34 @@ enum status backup_scope_peek(struct backup_source *rows, struct backup_row *out
     return st;
 }
 
-static void rewind_filter(struct backup_source *source) {
+static void rewind_filter(struct store_source *source) {
     struct filter *self = (struct filter *)source;
     self->has_peeked = false;
     self->input->rewind(self->input);
 }
 
-static void close_filter(struct backup_source *source) {
+static void close_filter(struct store_source *source) {
     struct filter *self = (struct filter *)source;
     if (self->owns_input) { self->input->close(self->input); }
     mem_free(self);
 }
 
-static struct backup_source *open_filter(struct filter filter) {
+static struct store_source *open_filter(struct filter filter) {
     struct filter *self = mem_alloc(sizeof(*self));
     *self = filter;
-    self->source = (struct backup_source){next, rewind_filter, close_filter};
+    self->source = (struct store_source){next, rewind_filter, close_filter};
     return &self->source;
 }
 
-static bool admit_staged(struct filter *self, struct backup_row *row) {
+static bool admit_staged(struct filter *self, struct store_row *row) {
     return backup_scope_is_all(self->range) || !slice_equal(row->key, PROGRESS_KEY);
 }
 
-static bool admit_row(struct filter *self, struct backup_row *row) {
+static bool admit_row(struct filter *self, struct store_row *row) {
     return backup_scope_contains(self->range, row->key) && admit_staged(self, row);
 }
 
-static bool admit_record(struct filter *self, struct backup_row *row) {
+static bool admit_record(struct filter *self, struct store_row *row) {
     const struct backup_scope *range = self->range;
     const struct command_record record = {.key = row->key, .value = row->value};
     struct command_fact fact;
@@ -143,31 +143,30 @@ static bool admit_record(struct filter *self, struct backup_row *row) {
     return command_fact_overlaps(&fact, backup_scope_start(range), backup_scope_end(range));
 }
 
-struct backup_source *backup_scope_open(const struct backup_scope *self,
-                                        const struct session *session,
-                                        struct backup_manifest *snapshot) {
-    struct backup_source *rows = backup_live_open(session, snapshot, SLICE_EMPTY);
+struct store_source *backup_scope_open(const struct backup_scope *self,
+                                       const struct session *session,
+                                       struct backup_manifest *snapshot) {
+    struct store_source *rows = backup_live_open(session, snapshot, SLICE_EMPTY);
     if (backup_scope_is_all(self)) { return rows; }
     backup_live_limit(rows, backup_scope_start(self), backup_scope_end(self));
     return open_filter(
         (struct filter){.input = rows, .owns_input = true, .range = self, .admit = admit_row});
 }
 
-struct backup_source *backup_scope_open_staged(const struct backup_scope *self,
-                                               const struct session *staging) {
+struct store_source *backup_scope_open_staged(const struct backup_scope *self,
+                                              const struct session *staging) {
     return open_filter((struct filter){.input = backup_live_open(staging, NULL, SLICE_EMPTY),
                                        .owns_input = true,
                                        .range = self,
                                        .admit = admit_staged});
 }
 
-struct backup_source *backup_scope_rows(const struct backup_scope *self,
-                                        struct backup_source *rows) {
+struct store_source *backup_scope_rows(const struct backup_scope *self, struct store_source *rows) {
     return open_filter((struct filter){.input = rows, .range = self, .admit = admit_row});
 }
 
-struct backup_source *backup_scope_records(const struct backup_scope *self,
-                                           struct backup_source *records, bool doubts) {
+struct store_source *backup_scope_records(const struct backup_scope *self,
+                                          struct store_source *records, bool doubts) {
     return open_filter(
         (struct filter){.input = records, .range = self, .admit = admit_record, .doubts = doubts});
 }
@@ -179,7 +178,7 @@ enum status backup_scope_get(const struct session *session, struct slice key, st
     const struct lc_read read = {session->keyspace, &key, .key_count = 1};
     struct lc_reply reply;
     lc_set_typed_reads(session->client);
-    enum status st = lc_read_wait(session->client, &read, BACKUP_RETRY_MS, &reply);
+    enum status st = lc_read_wait(session->client, &read, CALL_RETRY_MS, &reply);
     const bool found = st == STATUS_OK && reply.result.row_count == 1 && reply.result.rows[0].found;
     if (found && out != NULL) { text_add(out, reply.result.rows[0].value); }
     st = session_end_reply(&reply, st, "", err);
@@ -220,7 +219,7 @@ static enum status commit(const struct session *staging, struct lc_mutation muta
     const struct lc_commit request = {staging->keyspace, .mutations = &mutation,
                                       .mutation_count = 1};
     struct lc_reply reply;
-    const enum status st = lc_commit_wait(staging->client, &request, BACKUP_RETRY_MS, &reply);
+    const enum status st = lc_commit_wait(staging->client, &request, CALL_RETRY_MS, &reply);
     return session_end_reply(&reply, st, "", err);
 }
 

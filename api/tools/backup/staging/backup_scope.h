@@ -38,22 +38,21 @@ struct backup_manifest backup_scope_cuts(const struct backup_scope *self,
 // --- Sources
 
 // Opens the range of the session's keyspace, as backup_live_open does.
-struct backup_source *backup_scope_open(const struct backup_scope *self,
-                                        const struct session *session,
-                                        struct backup_manifest *snapshot);
+struct store_source *backup_scope_open(const struct backup_scope *self,
+                                       const struct session *session,
+                                       struct backup_manifest *snapshot);
 // Opens all rows of the staging keyspace for this range, even those that should not be there.
-struct backup_source *backup_scope_open_staged(const struct backup_scope *self,
-                                               const struct session *staging);
+struct store_source *backup_scope_open_staged(const struct backup_scope *self,
+                                              const struct session *staging);
 // Opens the rows in the range. It reads the others too, so that a backup is checked as a whole.
-struct backup_source *backup_scope_rows(const struct backup_scope *self,
-                                        struct backup_source *rows);
+struct store_source *backup_scope_rows(const struct backup_scope *self, struct store_source *rows);
 // Looks at the next row of that source, without consuming it.
-NODISCARD enum status backup_scope_peek(struct backup_source *rows, struct backup_row *out,
+NODISCARD enum status backup_scope_peek(struct store_source *rows, struct store_row *out,
                                         struct err *err);
 // Opens the messages in the range, and the outcomes of the shards that overlap it. An outcome names
 // no keys, so with `doubts`, a retry gets an error unless the whole shard was in the range.
-struct backup_source *backup_scope_records(const struct backup_scope *self,
-                                           struct backup_source *records, bool doubts);
+struct store_source *backup_scope_records(const struct backup_scope *self,
+                                          struct store_source *records, bool doubts);
 
 // --- The progress row of a staging keyspace. It holds what does not fit into the note of a fence.
 

@@ -114,7 +114,7 @@ static json_t *list_named(const struct session *session, const char *target, uin
 }
 
 json_t *backup_staging_list(const struct session *session, const char *target, struct err *err) {
-    return list_named(session, target, BACKUP_RETRY_MS, err);
+    return list_named(session, target, CALL_RETRY_MS, err);
 }
 
 bool backup_staging_may_exist(const struct session *session, const struct backup_restore *spec) {
@@ -210,7 +210,7 @@ static Lightcone__V1__KeyspaceListResponse *list_by_age(const struct session *se
                                                         enum call_freshness freshness,
                                                         struct err *err) {
     Lightcone__V1__KeyspaceListResponse *list =
-        CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY, .freshness = freshness);
+        CALL(session, KeyspaceList, NULL, err, CALL_RETRY, .freshness = freshness);
     if (list != NULL && list->n_keyspaces > 1) {
         qsort(list->keyspaces, list->n_keyspaces, sizeof(Lightcone__V1__Keyspace *), by_age);
     }
@@ -300,7 +300,7 @@ enum status backup_staging_find_live(const struct session *source, struct backup
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     request.keyspace_id = source->keyspace;
     Lightcone__V1__ShardRetainResponse *shard =
-        CALL(source, ShardRetain, &request, err, BACKUP_RETRY);
+        CALL(source, ShardRetain, &request, err, CALL_RETRY);
     if (shard == NULL) { return err->status; }
     Lightcone__V1__KeyspaceListResponse *list = list_by_age(source, CALL_NEEDS_FRESH, err);
     for (size_t i = list != NULL ? list->n_keyspaces : 0; i > 0 && out->staging == 0; i--) {
@@ -340,7 +340,7 @@ struct backup_live_pin backup_staging_find_pin(const struct session *session, co
     ARENA_SCOPE;
     struct backup_live_pin pin = {0};
     Lightcone__V1__KeyspaceListResponse *list =
-        staging->name[0] != '\0' ? CALL(session, KeyspaceList, NULL, NULL, BACKUP_RETRY) : NULL;
+        staging->name[0] != '\0' ? CALL(session, KeyspaceList, NULL, NULL, CALL_RETRY) : NULL;
     if (list == NULL) { return pin; }
     move_to_front(list, target);
     for (size_t i = 0; i < list->n_keyspaces && pin.id == 0; i++) {
@@ -393,6 +393,6 @@ enum status backup_staging_delete(const struct session *session,
     request.force = true;  // no client writes to an unreachable staging home
     request.by = by;
     const enum status st =
-        call_status(session, &(struct call){"KeyspaceDelete", &request.base, err, BACKUP_RETRY});
+        call_status(session, &(struct call){"KeyspaceDelete", &request.base, err, CALL_RETRY});
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
 }

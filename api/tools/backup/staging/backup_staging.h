@@ -29,8 +29,8 @@ void backup_key_list_reset(struct backup_key_list *self);
 
 struct backup_restore {
     const struct backup_manifest *of;  // names the source; has its split keys, retention and ttl
-    struct backup_source *rows;
-    struct backup_source *records;             // NULL = none
+    struct store_source *rows;
+    struct store_source *records;              // NULL = none
     const struct backup_inventory *inventory;  // NULL for a live source
     const struct backup_manifest *base;        // in the inventory: `of` before a log was replayed
     bool all_homes;       // the source is an active-active keyspace, and not just this home of it
@@ -72,8 +72,8 @@ struct backup_restore {
 
 struct backup_replay {
     struct backup_manifest state;  // the backup's, with the time and settings that were reached
-    struct backup_source *rows;
-    struct backup_source *records;
+    struct store_source *rows;
+    struct store_source *records;
     bool has_damaged_base;  // that is why it could not be opened
 };
 
@@ -291,14 +291,14 @@ struct backup_locks {
     uint64_t leased;     // read-only
 };
 
-bool backup_locks_is_marked(const struct backup_row *row);
+bool backup_locks_is_marked(const struct store_row *row);
 // Returns whether to leave the key alone, and counts it if so. A row without a key is absent.
-bool backup_locks_skip(struct backup_locks *self, const struct backup_row *restored,
-                       const struct backup_row *present);
+bool backup_locks_skip(struct backup_locks *self, const struct store_row *restored,
+                       const struct store_row *present);
 // The same for an in-place restore of records. Leases stay as they are, so it skips the reserved
 // keys, and each key that has a lease on either side.
-bool backup_locks_skip_record(struct backup_locks *self, const struct backup_row *restored,
-                              const struct backup_row *present);
+bool backup_locks_skip_record(struct backup_locks *self, const struct store_row *restored,
+                              const struct store_row *present);
 // Forgets what was skipped, and frees the list.
 void backup_locks_reset(struct backup_locks *self);
 void backup_locks_print(const struct backup_locks *self, FILE *out);
@@ -309,9 +309,9 @@ void backup_locks_json(const struct backup_locks *self, json_t *object);
 // See:        tests/cluster/etcd/restored_test.py
 
 // Makes the row's value carry its revision. It is then a view into `scratch`.
-void backup_revision_keep(const struct session *to, struct backup_row *row, struct buf *scratch);
+void backup_revision_keep(const struct session *to, struct store_row *row, struct buf *scratch);
 // Returns whether both are the same etcd key to a client, however they store its revision.
-bool backup_revisions_equal(const struct backup_row *a, const struct backup_row *b);
+bool backup_revisions_equal(const struct store_row *a, const struct store_row *b);
 
 // --- The messages that a source has as pending. One that a backup has brought back does not show
 // that it was ever consumed, so only the source can tell.
@@ -322,7 +322,7 @@ struct backup_pending {
 };
 
 // Reads the records, and rewinds them.
-NODISCARD enum status backup_pending_add(struct backup_pending *self, struct backup_source *records,
+NODISCARD enum status backup_pending_add(struct backup_pending *self, struct store_source *records,
                                          struct err *err);
 bool backup_pending_has(const struct backup_pending *self, const Lightcone__V1__WaitingEffect *it);
 
@@ -352,15 +352,15 @@ NODISCARD enum status backup_effects_amend(const struct session *session,
 // Ownership:  borrows the records. Closing `source` frees the rest.
 
 struct backup_consumed {
-    struct backup_source source;    // first
-    struct backup_source *records;  // may be replaced before a rewind
-    uint64_t pending;               // read-only: those of this pass that are not dead letters
+    struct store_source source;    // first
+    struct store_source *records;  // may be replaced before a rewind
+    uint64_t pending;              // read-only: those of this pass that are not dead letters
     // Private.
     struct keyset present;
     struct buf name;
 };
 
-void backup_consumed_init(struct backup_consumed *self, struct backup_source *records);
+void backup_consumed_init(struct backup_consumed *self, struct store_source *records);
 // Leaves out the messages that the session's keyspace has in a range (NULL = all).
 NODISCARD enum status backup_consumed_exclude(struct backup_consumed *self,
                                               const struct session *session, const char *keyspace,

@@ -8,8 +8,8 @@ lightcone_cc_library(
     visibility = ["//api/tools:users"],
     deps = [
         "//api/client",
-        "//api/proto:errors",
         "//api/toolkit/base",
+        "//api/toolkit/follow",
         "//api/toolkit/session",
         "//api/tools/send/sink",
         "//controlplane/catalog:epoch_list",

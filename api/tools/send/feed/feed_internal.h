@@ -7,7 +7,7 @@
 #pragma once
 
 #include "api/toolkit/base/wait.h"
-#include "api/toolkit/session/follower.h"
+#include "api/toolkit/follow/follower.h"
 #include "api/tools/send/feed/feed.h"
 #include "api/tools/send/sink/sink.h"
 #include "txn/command/command_follower.h"

@@ -2,7 +2,6 @@
 // A feed's state is one byte for its phase. During a scan, the start of the next key follows.
 #include "api/toolkit/base/interrupt.h"
 #include "api/toolkit/base/text.h"
-#include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
 #include "api/tools/send/feed/feed_internal.h"
 #include "dataplane/base/checksum.h"
@@ -118,14 +117,9 @@ static enum status check_history(struct feed_record *self, const struct stored *
                 "the keyspace got its name later than --after, and has no pin of this feed");
         }
     }
-    for (size_t i = 0; i < map->n_shards; i++) {
-        if (admin_json_range_of(map->shards[i]).keyspace == session->keyspace &&
-            map->shards[i]->recovered_at > stored->position.at) {
-            return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
-                           "an unsafe recovery may have lost commits");
-        }
-    }
-    return STATUS_OK;
+    return follower_recovered_at(map, session->keyspace) > stored->position.at
+               ? err_set(err, STATUS_SNAPSHOT_TOO_OLD, FOLLOWER_RECOVERED)
+               : STATUS_OK;
 }
 
 // --- Writing

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A reset takes the position back with the data, so the older files cannot show it.
 #include "api/client/epoch.h"
-#include "api/proto/errors.h"
 #include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/interrupt.h"
 #include "api/toolkit/base/retry.h"
@@ -123,7 +122,7 @@ bool feed_mark_reset(struct cli *cli, const struct err *cause, const char *keysp
     struct session fresh;
     struct retry retry = {.cli = cli};
     struct err err = {0};
-    if (strstr(cause->message, PROTO_RESET_MESSAGE) == NULL ||
+    if (!follower_was_reset(cause) ||
         session_open(cli, &(struct session_options){.patient = true}, &fresh) != CLI_OK) {
         return false;
     }

@@ -17,9 +17,18 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
     srcs = [name + ".c"],
     deps = ["//api/toolkit/store"],
 ) for name in [
-    "backup_directory_test",
     "backup_format_test",
+    "store_directory_test",
 ]]
+
+lightcone_cc_test(
+    name = "store_sort_test",
+    srcs = ["store_sort_test.c"],
+    deps = [
+        "//api/toolkit/store",
+        "//dataplane/base",
+    ],
+)
 
 lightcone_cc_test(
     name = "dev_cluster_test",

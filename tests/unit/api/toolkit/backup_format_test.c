@@ -1,31 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the cipher of backups and the reader of S3 listings must refuse.
-#include "api/toolkit/store/backup_store.h"
 #include "api/toolkit/store/s3_internal.h"
+#include "api/toolkit/store/store.h"
 #include "tests/lib/test.h"
 
 #include <stddef.h>
 
 // Goal: a block does not decrypt at another position, in another file, or in a rewritten file.
 TEST(test_backup_cipher_binds_a_block_to_its_place) {
-    const struct backup_key key = {.size = BACKUP_KEY_SIZE};
-    char salt[BACKUP_SALT_TEXT_SIZE];
-    struct backup_cipher cipher;
+    const struct store_key key = {.size = STORE_KEY_SIZE};
+    char salt[STORE_SALT_TEXT_SIZE];
+    struct store_cipher cipher;
     struct buf block;
     struct buf rows;
     buf_init(&block, 1024);
     buf_init(&rows, 1024);
-    backup_salt_make(salt);
-    backup_cipher_init(&cipher, &key, salt, "a/1");
-    backup_cipher_encrypt(&cipher, SLICE_LITERAL("rows"), &block);
-    backup_cipher_init(&cipher, &key, salt, "a/1");
-    assert_int_equal(backup_cipher_decrypt(&cipher, buf_slice(&block), &rows), STATUS_OK);
-    assert_int_equal(backup_cipher_decrypt(&cipher, buf_slice(&block), &rows), STATUS_CORRUPT);
-    backup_cipher_init(&cipher, &key, salt, "a/2");
-    assert_int_equal(backup_cipher_decrypt(&cipher, buf_slice(&block), &rows), STATUS_CORRUPT);
-    backup_salt_make(salt);
-    backup_cipher_init(&cipher, &key, salt, "a/1");
-    assert_int_equal(backup_cipher_decrypt(&cipher, buf_slice(&block), &rows), STATUS_CORRUPT);
+    store_salt_make(salt);
+    store_cipher_init(&cipher, &key, salt, "a/1");
+    store_cipher_encrypt(&cipher, SLICE_LITERAL("rows"), &block);
+    store_cipher_init(&cipher, &key, salt, "a/1");
+    assert_int_equal(store_cipher_decrypt(&cipher, buf_slice(&block), &rows), STATUS_OK);
+    assert_int_equal(store_cipher_decrypt(&cipher, buf_slice(&block), &rows), STATUS_CORRUPT);
+    store_cipher_init(&cipher, &key, salt, "a/2");
+    assert_int_equal(store_cipher_decrypt(&cipher, buf_slice(&block), &rows), STATUS_CORRUPT);
+    store_salt_make(salt);
+    store_cipher_init(&cipher, &key, salt, "a/1");
+    assert_int_equal(store_cipher_decrypt(&cipher, buf_slice(&block), &rows), STATUS_CORRUPT);
     assert_true(slice_equal(buf_slice(&rows), SLICE_LITERAL("rows")));
     buf_deinit(&block);
     buf_deinit(&rows);

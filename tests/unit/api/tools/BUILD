@@ -20,15 +20,6 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
-    name = "backup_sort_test",
-    srcs = ["backup_sort_test.c"],
-    deps = [
-        "//api/tools/backup/format",
-        "//dataplane/base",
-    ],
-)
-
-lightcone_cc_test(
     name = "backup_stale_test",
     srcs = ["backup_stale_test.c"],
     deps = [

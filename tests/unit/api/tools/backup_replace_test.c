@@ -25,9 +25,9 @@ TEST(test_backup_keys_overflow_only_with_distinct_keys) {
 }
 
 static bool skips(const char *value, uint64_t expires_at) {
-    const struct backup_row absent = {0};
-    const struct backup_row row = {SLICE_LITERAL("key"), slice_from_string(value), DAY,
-                                   .expires_at = expires_at};
+    const struct store_row absent = {0};
+    const struct store_row row = {SLICE_LITERAL("key"), slice_from_string(value), DAY,
+                                  .expires_at = expires_at};
     struct backup_locks locks = {.timestamp = DAY};
     const bool skipped = backup_locks_skip(&locks, &row, &absent);
     assert_int_equal(backup_locks_skip(&locks, &absent, &row), skipped);

@@ -3,7 +3,7 @@
 // --resume writes the same file again, perhaps with other contents.
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/formats/secrets.h"
-#include "api/toolkit/store/backup_store.h"
+#include "api/toolkit/store/store.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/codec/codec.h"
@@ -20,12 +20,12 @@ static const char key_advice[] =
     "expected one line with 32 to 64 bytes in base64; generate one with `openssl rand -base64 32`";
 
 static const char *take_key(void *ctx, char *line) {
-    struct backup_key *key = ctx;
+    struct store_key *key = ctx;
     struct buf bytes;
     buf_init(&bytes, TEXT_BUF_MAX);
     const bool valid = key->size == 0 &&
                        text_unbase64(&bytes, slice_from_string(line)) == STATUS_OK &&
-                       bytes.size >= BACKUP_KEY_SIZE && bytes.size <= sizeof(key->bytes);
+                       bytes.size >= STORE_KEY_SIZE && bytes.size <= sizeof(key->bytes);
     if (valid) {
         memcpy(key->bytes, bytes.data, bytes.size);
         key->size = bytes.size;
@@ -34,22 +34,22 @@ static const char *take_key(void *ctx, char *line) {
     return valid ? NULL : key_advice;
 }
 
-enum status backup_key_read(const char *path, struct backup_key *out, struct err *err) {
+enum status store_key_read(const char *path, struct store_key *out, struct err *err) {
     out->size = 0;
     const enum status st = secrets_read(path, take_key, out, err);
     if (st != STATUS_OK || out->size > 0) { return st; }
     return err_set(err, STATUS_INVALID_ARGUMENT, "%s", key_advice);
 }
 
-void backup_salt_make(char out[BACKUP_SALT_TEXT_SIZE]) {
-    uint8_t salt[BACKUP_SALT_TEXT_SIZE / 2] = {0};
+void store_salt_make(char out[STORE_SALT_TEXT_SIZE]) {
+    uint8_t salt[STORE_SALT_TEXT_SIZE / 2] = {0};
     if (RAND_bytes(salt, sizeof(salt)) != 1) { FATAL("OpenSSL cannot generate random bytes"); }
     (void)hex_format(salt, sizeof(salt), out);
 }
 
-void backup_cipher_init(struct backup_cipher *self, const struct backup_key *key, const char *salt,
-                        const char *context) {
-    ASSERT(key->size >= BACKUP_KEY_SIZE);
+void store_cipher_init(struct store_cipher *self, const struct store_key *key, const char *salt,
+                       const char *context) {
+    ASSERT(key->size >= STORE_KEY_SIZE);
     size_t size = sizeof(self->key);
     EVP_PKEY_CTX *kdf = EVP_PKEY_CTX_new_id(EVP_PKEY_HKDF, NULL);
     if (kdf == NULL || EVP_PKEY_derive_init(kdf) != 1 ||
@@ -65,7 +65,7 @@ void backup_cipher_init(struct backup_cipher *self, const struct backup_key *key
 }
 
 // Transforms the next block into the free space of `out`. The caller handles the tag.
-static EVP_CIPHER_CTX *transform(struct backup_cipher *self, bool encrypt, struct slice in,
+static EVP_CIPHER_CTX *transform(struct store_cipher *self, bool encrypt, struct slice in,
                                  struct buf *out) {
     uint8_t nonce[NONCE_SIZE] = {0};
     int size = 0;
@@ -79,7 +79,7 @@ static EVP_CIPHER_CTX *transform(struct backup_cipher *self, bool encrypt, struc
     return gcm;
 }
 
-void backup_cipher_encrypt(struct backup_cipher *self, struct slice in, struct buf *out) {
+void store_cipher_encrypt(struct store_cipher *self, struct slice in, struct buf *out) {
     uint8_t tag[TAG_SIZE];
     int size = 0;
     EVP_CIPHER_CTX *gcm = transform(self, true, in, out);
@@ -92,7 +92,7 @@ void backup_cipher_encrypt(struct backup_cipher *self, struct slice in, struct b
     text_add(out, slice_make(tag, sizeof(tag)));
 }
 
-enum status backup_cipher_decrypt(struct backup_cipher *self, struct slice in, struct buf *out) {
+enum status store_cipher_decrypt(struct store_cipher *self, struct slice in, struct buf *out) {
     uint8_t tag[TAG_SIZE];
     int size = 0;
     if (in.size < TAG_SIZE) { return STATUS_CORRUPT; }

@@ -3,8 +3,8 @@
 // upload several files at once rather than use multipart uploads, whose parts would stay in the
 // bucket, invisible but billed, after a crash.
 #include "api/toolkit/base/text.h"
-#include "api/toolkit/store/backup_store.h"
 #include "api/toolkit/store/s3_internal.h"
+#include "api/toolkit/store/store.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -32,7 +32,7 @@ struct jobs {
 };
 
 struct bucket {
-    struct backup_store store;  // first
+    struct store store;  // first
     struct s3_config config;
     struct s3_client *client;
     struct s3_pool *pool;
@@ -55,7 +55,7 @@ static void add_escaped(struct buf *out, const char *text, const char *plain) {
     }
 }
 
-static const char *object_target(struct bucket *self, struct backup_path path, struct buf *out) {
+static const char *object_target(struct bucket *self, struct store_path path, struct buf *out) {
     const char *parts[] = {"/", text_string(&self->prefix), path.folder,
                            path.folder[0] != '\0' ? "/" : "", path.file};
     buf_reset(out);
@@ -166,13 +166,13 @@ static enum status await_upload(struct bucket *self, struct err *err) {
     return STATUS_OK;
 }
 
-static enum status begin(struct backup_store *store, struct backup_path path, struct err *err) {
+static enum status begin(struct store *store, struct store_path path, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     (void)object_target(self, path, &self->writing);
     return check_lock(self, err);
 }
 
-static enum status append(struct backup_store *store, struct slice bytes, struct err *err) {
+static enum status append(struct store *store, struct slice bytes, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     enum status st = STATUS_OK;
     while (st == STATUS_OK && self->uploads.count > 0 && !has_memory_for(self, bytes.size)) {
@@ -191,7 +191,7 @@ static enum status put(struct bucket *self, const struct s3_request *request, st
     return st;
 }
 
-static enum status commit(struct backup_store *store, struct err *err) {
+static enum status commit(struct store *store, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     const struct s3_request request = {
         .method = "PUT", .target = text_string(&self->writing), .body = buf_slice(&self->body)};
@@ -200,11 +200,11 @@ static enum status commit(struct backup_store *store, struct err *err) {
     return st;
 }
 
-static void abort_file(struct backup_store *store) {
+static void abort_file(struct store *store) {
     buf_reset(&((struct bucket *)store)->body);
 }
 
-static void upload(struct backup_store *store) {
+static void upload(struct store *store) {
     struct bucket *self = (struct bucket *)store;
     struct job *job = job_create();
     text_add(&job->target, buf_slice(&self->writing));
@@ -217,7 +217,7 @@ static void upload(struct backup_store *store) {
     job_start(self, &self->uploads, job);
 }
 
-static void upload_new(struct backup_store *store, struct backup_path path, struct slice bytes) {
+static void upload_new(struct store *store, struct store_path path, struct slice bytes) {
     struct bucket *self = (struct bucket *)store;
     struct job *job = job_create();
     text_add(&job->body, bytes);
@@ -229,11 +229,11 @@ static void upload_new(struct backup_store *store, struct backup_path path, stru
 }
 
 static void note_version(struct bucket *self) {
-    (void)snprintf(self->store.version, BACKUP_VERSION_SIZE, "%s",
+    (void)snprintf(self->store.version, STORE_VERSION_SIZE, "%s",
                    s3_client_header(self->client, "etag"));
 }
 
-static enum status put_if(struct backup_store *store, struct backup_path path, struct slice bytes,
+static enum status put_if(struct store *store, struct store_path path, struct slice bytes,
                           const char *version, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     const struct s3_request request = {.method = "PUT",
@@ -249,7 +249,7 @@ static enum status put_if(struct backup_store *store, struct backup_path path, s
 
 // Version IDs count only if the bucket does not answer, since R2 sends them although it keeps no
 // versions. Their absence proves nothing: suspended versioning keeps the earlier versions.
-static enum status keeps_versions(struct backup_store *store, bool *out, struct err *err) {
+static enum status keeps_versions(struct store *store, bool *out, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     text_add_string(begin_query(self), "versioning=");
     const struct s3_request request = {.method = "GET", .target = text_string(&self->target)};
@@ -265,7 +265,7 @@ static enum status keeps_versions(struct backup_store *store, bool *out, struct 
                    cause.message);
 }
 
-static enum status await_uploads(struct backup_store *store, size_t *pending, struct err *err) {
+static enum status await_uploads(struct store *store, size_t *pending, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     enum status st = STATUS_OK;
     while (st == STATUS_OK && self->uploads.count > 0 &&
@@ -277,15 +277,14 @@ static enum status await_uploads(struct backup_store *store, size_t *pending, st
     return st;
 }
 
-static void cancel_uploads(struct backup_store *store) {
+static void cancel_uploads(struct store *store) {
     struct bucket *self = (struct bucket *)store;
     cancel_jobs(self, &self->uploads, "");
 }
 
 // --- Reading
 
-static bool prefetch(struct backup_store *store, struct backup_path path,
-                     struct backup_range range) {
+static bool prefetch(struct store *store, struct store_path path, struct store_range range) {
     struct bucket *self = (struct bucket *)store;
     ASSERT(range.size > 0);
     if (self->prefetches.count == PREFETCHES_MAX || !has_memory_for(self, range.size)) {
@@ -300,9 +299,9 @@ static bool prefetch(struct backup_store *store, struct backup_path path,
     return true;
 }
 
-static void cancel_prefetches(struct backup_store *store, const char *folder) {
+static void cancel_prefetches(struct store *store, const char *folder) {
     struct bucket *self = (struct bucket *)store;
-    const struct backup_path path = {folder, ""};
+    const struct store_path path = {folder, ""};
     cancel_jobs(self, &self->prefetches,
                 folder[0] != '\0' ? object_target(self, path, &self->target) : "");
 }
@@ -334,8 +333,8 @@ static enum status take_prefetched(struct bucket *self, struct s3_request *reque
     return st;
 }
 
-static enum status get(struct backup_store *store, struct backup_path path,
-                       struct backup_range range, struct buf *out, struct err *err) {
+static enum status get(struct store *store, struct store_path path, struct store_range range,
+                       struct buf *out, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     struct s3_request request = {.method = "GET",
                                  .target = object_target(self, path, &self->target),
@@ -357,8 +356,7 @@ static enum status get(struct backup_store *store, struct backup_path path,
 
 // --- Folders
 
-static enum status list(struct backup_store *store, const char *folder, json_t *names,
-                        struct err *err) {
+static enum status list(struct store *store, const char *folder, json_t *names, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     json_t *seen = json_object();  // tokens, in case the server goes in circles
     struct buf token;
@@ -377,7 +375,7 @@ static enum status list(struct backup_store *store, const char *folder, json_t *
         }
         (void)json_object_set_new(seen, text_string(&token), json_true());
     } while (st == STATUS_OK && token.size > 0);
-    (void)json_object_del(names, folder[0] != '\0' ? BACKUP_LOCK_FILE : "");
+    (void)json_object_del(names, folder[0] != '\0' ? STORE_LOCK_FILE : "");
     buf_deinit(&token);
     json_decref(seen);
     return st;
@@ -393,10 +391,10 @@ static bool holds_lock(const struct bucket *self, const char *target) {
            strcmp(s3_lock_target(self->lock), target) == 0;
 }
 
-static enum status lock(struct backup_store *store, const char *folder, struct err *err) {
+static enum status lock(struct store *store, const char *folder, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     const char *target =
-        object_target(self, (struct backup_path){folder, BACKUP_LOCK_FILE}, &self->target);
+        object_target(self, (struct store_path){folder, STORE_LOCK_FILE}, &self->target);
     if (self->config.lock_s == 0 || holds_lock(self, target)) { return STATUS_OK; }
     unlock(self);
     const enum status st = s3_lock_acquire(&self->config, target, &self->lock, err);
@@ -407,10 +405,9 @@ static enum status lock(struct backup_store *store, const char *folder, struct e
 // --- Deleting
 
 // All that is left of an empty folder is its lock, if a writer crashed.
-static enum status remove_file(struct backup_store *store, struct backup_path path,
-                               struct err *err) {
+static enum status remove_file(struct store *store, struct store_path path, struct err *err) {
     struct bucket *self = (struct bucket *)store;
-    if (path.file[0] == '\0') { path.file = BACKUP_LOCK_FILE; }
+    if (path.file[0] == '\0') { path.file = STORE_LOCK_FILE; }
     const struct s3_request request = {.method = "DELETE",
                                        .target = object_target(self, path, &self->target)};
     if (holds_lock(self, request.target)) { unlock(self); }
@@ -458,7 +455,7 @@ static enum status delete_each(struct bucket *self, const struct batch *batch, s
     struct jobs jobs = {0};
     for (size_t i = batch->start; i < batch->end; i++) {
         struct job *job = job_create();
-        const struct backup_path path = {batch->folder, file_at(batch, i)};
+        const struct store_path path = {batch->folder, file_at(batch, i)};
         job->transfer.request = (struct s3_request){
             .method = "DELETE", .target = object_target(self, path, &job->target)};
         job_start(self, &jobs, job);
@@ -477,7 +474,7 @@ static enum status delete_each(struct bucket *self, const struct batch *batch, s
 }
 
 // Single requests work on servers without DeleteObjects, and retry or explain a failed key.
-static enum status remove_many(struct backup_store *store, const char *folder, const json_t *files,
+static enum status remove_many(struct store *store, const char *folder, const json_t *files,
                                struct err *err) {
     struct bucket *self = (struct bucket *)store;
     enum status st = STATUS_OK;
@@ -492,7 +489,7 @@ static enum status remove_many(struct backup_store *store, const char *folder, c
 
 // --- The store
 
-static void close_store(struct backup_store *store) {
+static void close_store(struct store *store) {
     struct bucket *self = (struct bucket *)store;
     cancel_uploads(store);
     cancel_prefetches(store, "");
@@ -525,29 +522,29 @@ static enum status parse_location(struct bucket *self, const char *at, struct er
                    "expected s3://BUCKET/PREFIX, without credentials, port, query or \"..\"");
 }
 
-enum status backup_store_s3(const char *location, const char *config, struct backup_store **out,
-                            struct err *err) {
+enum status store_s3(const char *location, const char *config, struct store **out,
+                     struct err *err) {
     struct bucket *self = mem_alloc(sizeof(*self));
-    self->store = (struct backup_store){.begin = begin,
-                                        .append = append,
-                                        .commit = commit,
-                                        .abort = abort_file,
-                                        .upload = upload,
-                                        .await_uploads = await_uploads,
-                                        .cancel_uploads = cancel_uploads,
-                                        .put_if = put_if,
-                                        .upload_new = upload_new,
-                                        .keeps_versions = keeps_versions,
-                                        .get = get,
-                                        .prefetch = prefetch,
-                                        .cancel_prefetches = cancel_prefetches,
-                                        .list = list,
-                                        .remove = remove_file,
-                                        .remove_many = remove_many,
-                                        .lock = lock,
-                                        .close = close_store,
-                                        .advisory_locks = true,
-                                        .object_size_max = OBJECT_SIZE_MAX};
+    self->store = (struct store){.begin = begin,
+                                 .append = append,
+                                 .commit = commit,
+                                 .abort = abort_file,
+                                 .upload = upload,
+                                 .await_uploads = await_uploads,
+                                 .cancel_uploads = cancel_uploads,
+                                 .put_if = put_if,
+                                 .upload_new = upload_new,
+                                 .keeps_versions = keeps_versions,
+                                 .get = get,
+                                 .prefetch = prefetch,
+                                 .cancel_prefetches = cancel_prefetches,
+                                 .list = list,
+                                 .remove = remove_file,
+                                 .remove_many = remove_many,
+                                 .lock = lock,
+                                 .close = close_store,
+                                 .advisory_locks = true,
+                                 .object_size_max = OBJECT_SIZE_MAX};
     buf_init(&self->response, TEXT_BUF_MAX);
     buf_init(&self->prefix, TEXT_BUF_MAX);
     buf_init(&self->target, TEXT_BUF_MAX);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/toolkit/store/backup_store.h"
+#include "api/toolkit/store/store.h"
 
 #include <string.h>
 #include <strings.h>
@@ -10,30 +10,30 @@ static bool is_url(const char *location) {
     return strncmp(end, "://", 3) == 0 || strncasecmp(location, "s3:", 3) == 0;
 }
 
-enum status backup_store_open(const struct args *args, const char *location, bool create,
-                              struct backup_store **out, struct err *err) {
+enum status store_open(const struct args *args, const char *location, bool create,
+                       struct store **out, struct err *err) {
     const char *key_file = args_text(args, "key-file");
     const char *config = args_text(args, "s3-config");
-    struct backup_key key = {0};
-    enum status st = key_file != NULL ? backup_key_read(key_file, &key, err) : STATUS_OK;
+    struct store_key key = {0};
+    enum status st = key_file != NULL ? store_key_read(key_file, &key, err) : STATUS_OK;
     if (st != STATUS_OK) {
         err_wrap(err, "--key-file");
     } else if (strncasecmp(location, "s3://", 5) == 0) {
-        st = backup_store_s3(location + 5, config, out, err);
+        st = store_s3(location + 5, config, out, err);
     } else if (is_url(location)) {
         st = err_set(err, STATUS_INVALID_ARGUMENT,
                      "unsupported URL: expected a directory or s3://BUCKET/PREFIX");
     } else if (config != NULL) {
         st = err_set(err, STATUS_INVALID_ARGUMENT, "--s3-config requires s3://BUCKET/PREFIX");
     } else {
-        st = backup_store_directory(location, create, out, err);
+        st = store_directory(location, create, out, err);
     }
     if (st == STATUS_OK) { (*out)->key = key; }
     return st;
 }
 
-enum status backup_store_put(struct backup_store *self, struct backup_path path, struct slice bytes,
-                             struct err *err) {
+enum status store_put(struct store *self, struct store_path path, struct slice bytes,
+                      struct err *err) {
     enum status st = self->begin(self, path, err);
     if (st != STATUS_OK) { return st; }
     if (bytes.size > 0) { st = self->append(self, bytes, err); }
@@ -42,8 +42,8 @@ enum status backup_store_put(struct backup_store *self, struct backup_path path,
     return st;
 }
 
-enum status backup_store_remove_if(struct backup_store *self, const char *folder, json_t *names,
-                                   struct backup_filter filter, struct err *err) {
+enum status store_remove_if(struct store *self, const char *folder, json_t *names,
+                            struct store_filter filter, struct err *err) {
     json_t *files = json_array();
     for (void *it = json_object_iter(names); it != NULL; it = json_object_iter_next(names, it)) {
         const char *name = json_object_iter_key(it);
@@ -57,8 +57,7 @@ enum status backup_store_remove_if(struct backup_store *self, const char *folder
     return st;
 }
 
-enum status backup_store_has(struct backup_store *self, struct backup_path path, bool *out,
-                             struct err *err) {
+enum status store_has(struct store *self, struct store_path path, bool *out, struct err *err) {
     json_t *names = json_object();
     const enum status st = self->list(self, path.folder, names, err);
     *out = json_object_get(names, path.file) != NULL;
@@ -66,11 +65,10 @@ enum status backup_store_has(struct backup_store *self, struct backup_path path,
     return st;
 }
 
-bool backup_store_prefetch(struct backup_store *self, struct backup_path path,
-                           struct backup_range range) {
+bool store_prefetch(struct store *self, struct store_path path, struct store_range range) {
     return self->prefetch != NULL && self->prefetch(self, path, range);
 }
 
-void backup_store_cancel_prefetches(struct backup_store *self, const char *folder) {
+void store_cancel_prefetches(struct store *self, const char *folder) {
     if (self->cancel_prefetches != NULL) { self->cancel_prefetches(self, folder); }
 }

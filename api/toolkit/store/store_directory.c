@@ -2,7 +2,7 @@
 // Only the owner can read what is created here. A lock is the kernel's, on the folder itself, so it
 // ends with its process.
 #include "api/toolkit/formats/output.h"
-#include "api/toolkit/store/backup_store.h"
+#include "api/toolkit/store/store.h"
 #include "dataplane/base/mem.h"
 
 #include <dirent.h>
@@ -16,7 +16,7 @@
 enum { READ_SIZE = 256 << 10, WRITEBACK_SIZE = 1 << 20 };
 
 struct directory {
-    struct backup_store store;  // first
+    struct store store;  // first
     char root[PATH_MAX / 2];
     char writing[PATH_MAX];
     struct output output;
@@ -36,7 +36,7 @@ static bool is_missing(int error) {
     return error == ENOENT || error == ENOTDIR;
 }
 
-static void resolve(const struct backup_store *store, struct backup_path path, char out[PATH_MAX]) {
+static void resolve(const struct store *store, struct store_path path, char out[PATH_MAX]) {
     (void)snprintf(out, PATH_MAX, "%s%s%s%s%s", ((const struct directory *)store)->root,
                    path.folder[0] != '\0' ? "/" : "", path.folder, path.file[0] != '\0' ? "/" : "",
                    path.file);
@@ -56,7 +56,7 @@ static enum status make_directories(const char *path, struct err *err) {
     return STATUS_OK;
 }
 
-static enum status begin(struct backup_store *store, struct backup_path path, struct err *err) {
+static enum status begin(struct store *store, struct store_path path, struct err *err) {
     struct directory *self = (struct directory *)store;
     resolve(store, path, self->writing);
     return io_status(self->writing, output_open(&self->output, self->writing), err);
@@ -74,7 +74,7 @@ static int write_back(struct directory *self) {
     return unsupported ? 0 : errno;
 }
 
-static enum status append(struct backup_store *store, struct slice bytes, struct err *err) {
+static enum status append(struct store *store, struct slice bytes, struct err *err) {
     struct directory *self = (struct directory *)store;
     int error = fwrite(bytes.data, 1, bytes.size, self->output.file) == bytes.size ? 0 : errno;
     self->dirty_size += bytes.size;
@@ -82,17 +82,17 @@ static enum status append(struct backup_store *store, struct slice bytes, struct
     return io_status(self->writing, error, err);
 }
 
-static enum status commit(struct backup_store *store, struct err *err) {
+static enum status commit(struct store *store, struct err *err) {
     struct directory *self = (struct directory *)store;
     return io_status(self->writing, output_close(&self->output, true), err);
 }
 
-static void abort_file(struct backup_store *store) {
+static void abort_file(struct store *store) {
     (void)output_close(&((struct directory *)store)->output, false);
 }
 
 // Returns 0 or an errno.
-static int read_range(int fd, struct backup_range range, struct buf *out) {
+static int read_range(int fd, struct store_range range, struct buf *out) {
     for (size_t done = 0; done < range.size;) {
         const size_t size = range.size - done < READ_SIZE ? range.size - done : READ_SIZE;
         if (buf_reserve(out, size) != STATUS_OK) { return ENOMEM; }
@@ -104,8 +104,8 @@ static int read_range(int fd, struct backup_range range, struct buf *out) {
     return 0;
 }
 
-static enum status get(struct backup_store *store, struct backup_path path,
-                       struct backup_range range, struct buf *out, struct err *err) {
+static enum status get(struct store *store, struct store_path path, struct store_range range,
+                       struct buf *out, struct err *err) {
     char name[PATH_MAX];
     resolve(store, path, name);
     const int fd = open(name, O_RDONLY | O_CLOEXEC);
@@ -115,10 +115,9 @@ static enum status get(struct backup_store *store, struct backup_path path,
     return io_status(name, error, err);
 }
 
-static enum status list(struct backup_store *store, const char *folder, json_t *names,
-                        struct err *err) {
+static enum status list(struct store *store, const char *folder, json_t *names, struct err *err) {
     char name[PATH_MAX];
-    resolve(store, (struct backup_path){folder, ""}, name);
+    resolve(store, (struct store_path){folder, ""}, name);
     DIR *dir = opendir(name);
     if (dir == NULL) {
         return io_status(name, folder[0] != '\0' && is_missing(errno) ? 0 : errno, err);
@@ -134,8 +133,7 @@ static enum status list(struct backup_store *store, const char *folder, json_t *
 }
 
 // Syncs, so that a crash cannot bring back a manifest without its rows or its parent.
-static enum status remove_file(struct backup_store *store, struct backup_path path,
-                               struct err *err) {
+static enum status remove_file(struct store *store, struct store_path path, struct err *err) {
     char name[PATH_MAX];
     resolve(store, path, name);
     if ((path.file[0] != '\0' ? unlink(name) : rmdir(name)) == 0 && output_sync_folder(name)) {
@@ -145,11 +143,11 @@ static enum status remove_file(struct backup_store *store, struct backup_path pa
 }
 
 // One sync covers them all.
-static enum status remove_many(struct backup_store *store, const char *folder, const json_t *files,
+static enum status remove_many(struct store *store, const char *folder, const json_t *files,
                                struct err *err) {
     char name[PATH_MAX] = "";
     for (size_t i = 0; i < json_array_size(files); i++) {
-        resolve(store, (struct backup_path){folder, json_string_value(json_array_get(files, i))},
+        resolve(store, (struct store_path){folder, json_string_value(json_array_get(files, i))},
                 name);
         if (unlink(name) != 0 && !is_missing(errno)) { return io_status(name, errno, err); }
     }
@@ -157,10 +155,10 @@ static enum status remove_many(struct backup_store *store, const char *folder, c
 }
 
 // A file system without locks is used without one.
-static enum status lock(struct backup_store *store, const char *folder, struct err *err) {
+static enum status lock(struct store *store, const char *folder, struct err *err) {
     struct directory *self = (struct directory *)store;
     char name[PATH_MAX];
-    resolve(store, (struct backup_path){folder, ""}, name);
+    resolve(store, (struct store_path){folder, ""}, name);
     const enum status st = make_directories(name, err);
     if (st != STATUS_OK) { return st; }
     if (self->lock >= 0) { (void)close(self->lock); }
@@ -172,29 +170,28 @@ static enum status lock(struct backup_store *store, const char *folder, struct e
     return STATUS_OK;
 }
 
-static void close_store(struct backup_store *store) {
+static void close_store(struct store *store) {
     struct directory *self = (struct directory *)store;
     if (self->lock >= 0) { (void)close(self->lock); }
     mem_free(self);
 }
 
-enum status backup_store_directory(const char *path, bool create, struct backup_store **out,
-                                   struct err *err) {
+enum status store_directory(const char *path, bool create, struct store **out, struct err *err) {
     if (strlen(path) >= PATH_MAX / 2) { return io_status(path, ENAMETOOLONG, err); }
     const enum status st = create ? make_directories(path, err) : STATUS_OK;
     if (st != STATUS_OK) { return st; }
     struct directory *self = mem_alloc(sizeof(*self));
-    self->store = (struct backup_store){.begin = begin,
-                                        .append = append,
-                                        .commit = commit,
-                                        .abort = abort_file,
-                                        .get = get,
-                                        .list = list,
-                                        .remove = remove_file,
-                                        .remove_many = remove_many,
-                                        .lock = lock,
-                                        .close = close_store,
-                                        .object_size_max = UINT64_MAX};
+    self->store = (struct store){.begin = begin,
+                                 .append = append,
+                                 .commit = commit,
+                                 .abort = abort_file,
+                                 .get = get,
+                                 .list = list,
+                                 .remove = remove_file,
+                                 .remove_many = remove_many,
+                                 .lock = lock,
+                                 .close = close_store,
+                                 .object_size_max = UINT64_MAX};
     (void)snprintf(self->root, sizeof(self->root), "%s", path);
     self->lock = -1;
     *out = &self->store;

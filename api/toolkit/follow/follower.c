@@ -1,27 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/toolkit/session/follower.h"
+#include "api/toolkit/follow/follower.h"
 
-#include "api/proto/errors.h"
 #include "api/toolkit/session/call.h"
 
 #include <stdlib.h>
-#include <string.h>
 
-enum { RETRY_MS = 10000, PROBE_MS = 1000 };
+enum { RETRY_MS = 10000 };
 
 uint64_t follower_fence(void) {
     const char *text = getenv("LIGHTCONE_FENCE");
     return text != NULL ? strtoull(text, NULL, 10) : 0;
-}
-
-bool follower_is_cut_off(const struct session *session, struct err *err) {
-    ARENA_SCOPE;
-    char reason[REASON_SIZE] = "";
-    struct err cause = {0};
-    (void)CALL(session, NodeList, NULL, &cause, .reason = reason, .timeout_ms = PROBE_MS);
-    if (strcmp(reason, PROTO_REASON_WRONG_CLUSTER) != 0) { return false; }
-    (void)err_set(err, STATUS_WRONG_CLUSTER, "%s", cause.message);
-    return true;
 }
 
 static ProtobufCBinaryData binary(struct slice bytes) {

@@ -2,11 +2,12 @@
 // An external merge sort. Full buffers become sorted runs in one file, the last stays in memory,
 // and a balanced tree of two-way merges reads them all.
 #include "api/toolkit/base/text.h"
-#include "api/tools/backup/format/backup_format.h"
+#include "api/toolkit/store/store_rows.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,29 +16,30 @@ enum { RUN_BLOCK_SIZE = 32 << 10 };
 
 // A run in the file, or in `block` alone.
 struct run {
-    struct backup_source source;  // first
+    struct store_source source;  // first
     FILE *file;
     off_t start, offset, end;
-    struct backup_codec first_codec, codec;
+    struct store_codec first_codec, codec;
     struct buf block;
     struct codec_reader rows;
 };
 
 struct merge {
-    struct backup_source source;      // first
-    struct backup_source *inputs[2];  // the older one first
-    struct backup_row rows[2];
+    struct store_source source;      // first
+    struct store_source *inputs[2];  // the older one first
+    struct store_row rows[2];
     bool unused[2];
 };
 
-struct backup_sort {
-    struct backup_source source;  // first
-    const struct backup_manifest *backup;
+struct store_sort {
+    struct store_source source;  // first
+    const struct store_key *key;
+    bool compresses;
     size_t memory_size;
     struct buf rows;  // encoded
     size_t row_count;
     FILE *file;
-    struct backup_source **runs;
+    struct store_source **runs;
     size_t run_count;
     uint64_t at;
 };
@@ -64,36 +66,34 @@ static enum status read_block(struct run *self, struct err *err) {
     buf_init(&encoded, TEXT_BUF_MAX);
     errno = EIO;
     const bool intact =
-        read_bytes(self, BACKUP_BLOCK_HEAD_SIZE, &encoded) &&
+        read_bytes(self, STORE_BLOCK_HEAD_SIZE, &encoded) &&
         read_bytes(self, codec_load_u32(encoded.data), &encoded) &&
-        backup_block_decode(&self->codec, buf_slice(&encoded), &self->block) == STATUS_OK;
+        store_block_decode(&self->codec, buf_slice(&encoded), &self->block) == STATUS_OK;
     const enum status st = intact ? STATUS_OK : file_failed(err);
     buf_deinit(&encoded);
     codec_reader_init(&self->rows, buf_slice(&self->block));
     return st;
 }
 
-static enum status next_of_run(struct backup_source *source, struct backup_row *out,
+static enum status next_of_run(struct store_source *source, struct store_row *out,
                                struct err *err) {
     struct run *self = (struct run *)source;
     const bool needs_block = codec_remaining(&self->rows) == 0 && self->offset < self->end;
     const enum status st = needs_block ? read_block(self, err) : STATUS_OK;
-    *out = (struct backup_row){0};
-    if (st == STATUS_OK && codec_remaining(&self->rows) > 0) {
-        backup_row_decode(&self->rows, out);
-    }
+    *out = (struct store_row){0};
+    if (st == STATUS_OK && codec_remaining(&self->rows) > 0) { store_row_decode(&self->rows, out); }
     ASSERT(self->rows.status == STATUS_OK);
     return st;
 }
 
-static void rewind_run(struct backup_source *source) {
+static void rewind_run(struct store_source *source) {
     struct run *self = (struct run *)source;
     self->offset = self->start;
     self->codec = self->first_codec;
     codec_reader_init(&self->rows, self->file == NULL ? buf_slice(&self->block) : SLICE_EMPTY);
 }
 
-static void close_run(struct backup_source *source) {
+static void close_run(struct store_source *source) {
     buf_deinit(&((struct run *)source)->block);
     mem_free(source);
 }
@@ -101,8 +101,8 @@ static void close_run(struct backup_source *source) {
 // --- Writing a run
 
 static int by_key_and_age(const void *a, const void *b) {
-    const struct backup_row *x = a;
-    const struct backup_row *y = b;
+    const struct store_row *x = a;
+    const struct store_row *y = b;
     const int order = slice_compare(x->key, y->key);
     if (order != 0) { return order; }
     if (x->version != y->version) { return x->version < y->version ? -1 : 1; }
@@ -113,41 +113,42 @@ static int by_key_and_age(const void *a, const void *b) {
 static void write_block(struct run *self) {
     struct buf encoded;
     buf_init(&encoded, TEXT_BUF_MAX);
-    backup_block_encode(&self->codec, buf_slice(&self->block), &encoded);
+    store_block_encode(&self->codec, buf_slice(&self->block), &encoded);
     (void)fwrite(encoded.data, 1, encoded.size, self->file);
     self->end += (off_t)encoded.size;
     buf_reset(&self->block);
     buf_deinit(&encoded);
 }
 
-static struct run *add_run(struct backup_sort *self, FILE *file) {
-    char salt[BACKUP_SALT_TEXT_SIZE];
+static struct run *add_run(struct store_sort *self, FILE *file) {
+    char salt[STORE_SALT_TEXT_SIZE];
     struct run *run = mem_alloc(sizeof(*run));
     *run = (struct run){.source = {next_of_run, rewind_run, close_run}, .file = file};
     run->start = run->end = file != NULL ? ftello(file) : 0;
-    backup_salt_make(salt);
-    backup_codec_init(&run->codec, self->backup, 0, salt);
+    store_salt_make(salt);
+    store_codec_init(&run->codec, self->key, salt, "sort");
+    run->codec.compressed = self->compresses;
     run->first_codec = run->codec;
     buf_init(&run->block, TEXT_BUF_MAX);
-    self->runs = mem_realloc(self->runs, (self->run_count + 1) * sizeof(struct backup_source *));
+    self->runs = mem_realloc(self->runs, (self->run_count + 1) * sizeof(struct store_source *));
     self->runs[self->run_count++] = &run->source;
     return run;
 }
 
 // Turns the buffered rows into a run; without a file it stays in memory.
-static void end_run(struct backup_sort *self, FILE *file) {
+static void end_run(struct store_sort *self, FILE *file) {
     struct run *run = add_run(self, file);
-    struct backup_row *rows = mem_alloc_array(self->row_count + 1, sizeof(*rows));
+    struct store_row *rows = mem_alloc_array(self->row_count + 1, sizeof(*rows));
     struct codec_reader r;
     codec_reader_init(&r, buf_slice(&self->rows));
     for (size_t i = 0; i < self->row_count; i++) {
-        backup_row_decode(&r, &rows[i]);
+        store_row_decode(&r, &rows[i]);
     }
     qsort(rows, self->row_count, sizeof(*rows), by_key_and_age);
     for (size_t i = 0; i < self->row_count; i++) {
         const bool last = i + 1 == self->row_count;
         if (!last && slice_equal(rows[i].key, rows[i + 1].key)) { continue; }
-        backup_row_encode(&run->block, &rows[i]);
+        store_row_encode(&run->block, &rows[i]);
         if (file != NULL && (last || run->block.size >= RUN_BLOCK_SIZE)) { write_block(run); }
     }
     mem_free(rows);
@@ -168,16 +169,16 @@ static FILE *open_temporary(void) {
     return fdopen(fd, "w+");
 }
 
-struct backup_sort *backup_sort_create(const struct backup_manifest *backup, size_t memory_size) {
-    struct backup_sort *self = mem_alloc(sizeof(*self));
-    *self = (struct backup_sort){.backup = backup, .memory_size = memory_size};
+struct store_sort *store_sort_create(const struct store_key *key, bool compresses,
+                                     size_t memory_size) {
+    struct store_sort *self = mem_alloc(sizeof(*self));
+    *self = (struct store_sort){.key = key, .compresses = compresses, .memory_size = memory_size};
     buf_init(&self->rows, TEXT_BUF_MAX);
     return self;
 }
 
-enum status backup_sort_add(struct backup_sort *self, const struct backup_row *row,
-                            struct err *err) {
-    backup_row_encode(&self->rows, row);
+enum status store_sort_add(struct store_sort *self, const struct store_row *row, struct err *err) {
+    store_row_encode(&self->rows, row);
     self->row_count++;
     if (self->rows.size + self->row_count * sizeof(*row) < self->memory_size) { return STATUS_OK; }
     if (self->file == NULL) { self->file = open_temporary(); }
@@ -188,10 +189,10 @@ enum status backup_sort_add(struct backup_sort *self, const struct backup_row *r
 
 // --- Merging
 
-static enum status next_of_merge(struct backup_source *source, struct backup_row *out,
+static enum status next_of_merge(struct store_source *source, struct store_row *out,
                                  struct err *err) {
     struct merge *self = (struct merge *)source;
-    struct backup_row *rows = self->rows;
+    struct store_row *rows = self->rows;
     for (size_t i = 0; i < 2; i++) {
         const enum status st =
             self->unused[i] ? STATUS_OK : self->inputs[i]->next(self->inputs[i], &rows[i], err);
@@ -206,7 +207,7 @@ static enum status next_of_merge(struct backup_source *source, struct backup_row
     return STATUS_OK;
 }
 
-static void rewind_merge(struct backup_source *source) {
+static void rewind_merge(struct store_source *source) {
     struct merge *self = (struct merge *)source;
     for (size_t i = 0; i < 2; i++) {
         self->inputs[i]->rewind(self->inputs[i]);
@@ -214,7 +215,7 @@ static void rewind_merge(struct backup_source *source) {
     }
 }
 
-static void close_merge(struct backup_source *source) {
+static void close_merge(struct store_source *source) {
     struct merge *self = (struct merge *)source;
     for (size_t i = 0; i < 2; i++) {
         self->inputs[i]->close(self->inputs[i]);
@@ -222,7 +223,7 @@ static void close_merge(struct backup_source *source) {
     mem_free(self);
 }
 
-static struct backup_source *merge(struct backup_source *older, struct backup_source *newer) {
+static struct store_source *merge(struct store_source *older, struct store_source *newer) {
     struct merge *self = mem_alloc(sizeof(*self));
     *self = (struct merge){{next_of_merge, rewind_merge, close_merge}, .inputs = {older, newer}};
     return &self->source;
@@ -230,8 +231,8 @@ static struct backup_source *merge(struct backup_source *older, struct backup_so
 
 // --- The result
 
-static enum status next(struct backup_source *source, struct backup_row *out, struct err *err) {
-    const struct backup_sort *self = (struct backup_sort *)source;
+static enum status next(struct store_source *source, struct store_row *out, struct err *err) {
+    const struct store_sort *self = (struct store_sort *)source;
     enum status st = STATUS_OK;
     do {
         st = self->runs[0]->next(self->runs[0], out, err);
@@ -240,21 +241,21 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     return st;
 }
 
-static void rewind_sort(struct backup_source *source) {
-    struct backup_source *root = ((struct backup_sort *)source)->runs[0];
+static void rewind_sort(struct store_source *source) {
+    struct store_source *root = ((struct store_sort *)source)->runs[0];
     root->rewind(root);
 }
 
-static void close_sort(struct backup_source *source) {
-    struct backup_sort *self = (struct backup_sort *)source;
+static void close_sort(struct store_source *source) {
+    struct store_sort *self = (struct store_sort *)source;
     self->runs[0]->close(self->runs[0]);
     if (self->file != NULL) { (void)fclose(self->file); }
     mem_free(self->runs);
     mem_free(self);
 }
 
-struct backup_source *backup_sort_finish(struct backup_sort *self, struct backup_source *base,
-                                         uint64_t at) {
+struct store_source *store_sort_finish(struct store_sort *self, struct store_source *base,
+                                       uint64_t at) {
     end_run(self, NULL);
     buf_deinit(&self->rows);
     for (size_t step = 1; step < self->run_count; step *= 2) {
@@ -263,7 +264,7 @@ struct backup_source *backup_sort_finish(struct backup_sort *self, struct backup
         }
     }
     if (base != NULL) { self->runs[0] = merge(base, self->runs[0]); }
-    self->source = (struct backup_source){next, rewind_sort, close_sort};
+    self->source = (struct store_source){next, rewind_sort, close_sort};
     self->at = at;
     return &self->source;
 }

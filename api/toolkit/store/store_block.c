@@ -3,23 +3,23 @@
 // a key the first block of a misplaced object is refused.
 #include "api/client/admin.h"
 #include "api/toolkit/base/text.h"
-#include "api/tools/backup/format/backup_format.h"
+#include "api/toolkit/store/store_rows.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/codec/codec.h"
 
 #include <zstd.h>
 
-void backup_row_encode(struct buf *out, const struct backup_row *row) {
+void store_row_encode(struct buf *out, const struct store_row *row) {
     struct codec_writer w;
     codec_writer_init(&w, out);
-    const uint32_t ends = row->expires_at != 0 ? BACKUP_ENDS : 0;
-    const uint32_t stock = row->stock ? BACKUP_STOCK : 0;
+    const uint32_t ends = row->expires_at != 0 ? STORE_ENDS : 0;
+    const uint32_t stock = row->stock ? STORE_STOCK : 0;
     if (row->state.size > 0) {
-        codec_put_u8(&w, BACKUP_STATE);
+        codec_put_u8(&w, STORE_STATE);
         codec_put_slice(&w, row->state);
     }
-    codec_put_u8(&w, row->gone ? BACKUP_GONE : (uint8_t)(row->type | ends | stock));
+    codec_put_u8(&w, row->gone ? STORE_GONE : (uint8_t)(row->type | ends | stock));
     codec_put_slice(&w, row->key);
     codec_put_varint(&w, row->version);
     codec_put_slice(&w, row->value);
@@ -27,33 +27,30 @@ void backup_row_encode(struct buf *out, const struct backup_row *row) {
     if (w.status != STATUS_OK) { FATAL("out of memory"); }
 }
 
-void backup_row_decode(struct codec_reader *r, struct backup_row *out) {
-    *out = (struct backup_row){0};
+void store_row_decode(struct codec_reader *r, struct store_row *out) {
+    *out = (struct store_row){0};
     uint8_t type = codec_get_u8(r);
-    if (type == BACKUP_STATE) {
-        out->state = codec_get_slice(r, BACKUP_BLOCK_SIZE_MAX);
+    if (type == STORE_STATE) {
+        out->state = codec_get_slice(r, STORE_BLOCK_SIZE_MAX);
         type = codec_get_u8(r);
     }
-    out->gone = type == BACKUP_GONE;
-    out->type = out->gone ? 0 : type & ~(uint32_t)(BACKUP_ENDS | BACKUP_STOCK);
-    out->stock = !out->gone && (type & BACKUP_STOCK) != 0;
-    out->key = codec_get_slice(r, BACKUP_BLOCK_SIZE_MAX);
+    out->gone = type == STORE_GONE;
+    out->type = out->gone ? 0 : type & ~(uint32_t)(STORE_ENDS | STORE_STOCK);
+    out->stock = !out->gone && (type & STORE_STOCK) != 0;
+    out->key = codec_get_slice(r, STORE_BLOCK_SIZE_MAX);
     out->version = codec_get_varint(r);
-    out->value = codec_get_slice(r, BACKUP_BLOCK_SIZE_MAX);
-    if (!out->gone && (type & BACKUP_ENDS) != 0) { out->expires_at = codec_get_varint(r); }
+    out->value = codec_get_slice(r, STORE_BLOCK_SIZE_MAX);
+    if (!out->gone && (type & STORE_ENDS) != 0) { out->expires_at = codec_get_varint(r); }
     if (out->key.size == 0 || out->type > LC_RECORD || (out->stock && out->type != LC_COUNTER)) {
         codec_fail(r);
     }
 }
 
-void backup_codec_init(struct backup_codec *self, const struct backup_manifest *backup,
-                       size_t place, const char *salt) {
-    char context[BACKUP_ID_SIZE + TEXT_SIZE];
-    *self = (struct backup_codec){.compressed = backup->compressed,
-                                  .encrypted = backup->store->key.size > 0,
-                                  .crc = crc32c_extend(0, slice_from_string(salt))};
-    (void)snprintf(context, sizeof(context), "%s/%zu", backup->id, place + 1);
-    if (self->encrypted) { backup_cipher_init(&self->cipher, &backup->store->key, salt, context); }
+void store_codec_init(struct store_codec *self, const struct store_key *key, const char *salt,
+                      const char *context) {
+    *self = (struct store_codec){.encrypted = key->size > 0,
+                                 .crc = crc32c_extend(0, slice_from_string(salt))};
+    if (self->encrypted) { store_cipher_init(&self->cipher, key, salt, context); }
 }
 
 static struct slice compress(struct slice rows, struct buf *out) {
@@ -68,7 +65,7 @@ static struct slice compress(struct slice rows, struct buf *out) {
 
 static enum status decompress(struct slice frame, struct buf *out) {
     const unsigned long long size = ZSTD_getFrameContentSize(frame.data, frame.size);
-    if (size == 0 || size > BACKUP_BLOCK_SIZE_MAX) { return STATUS_CORRUPT; }  // or an error code
+    if (size == 0 || size > STORE_BLOCK_SIZE_MAX) { return STATUS_CORRUPT; }  // or an error code
     if (buf_reserve(out, size) != STATUS_OK) { FATAL("out of memory"); }
     if (ZSTD_decompress(buf_room(out, size), size, frame.data, frame.size) != size) {
         return STATUS_CORRUPT;
@@ -77,15 +74,15 @@ static enum status decompress(struct slice frame, struct buf *out) {
     return STATUS_OK;
 }
 
-void backup_block_encode(struct backup_codec *self, struct slice rows, struct buf *out) {
-    static const uint8_t head[BACKUP_BLOCK_HEAD_SIZE];
+void store_block_encode(struct store_codec *self, struct slice rows, struct buf *out) {
+    static const uint8_t head[STORE_BLOCK_HEAD_SIZE];
     struct buf scratch;
     buf_init(&scratch, TEXT_BUF_MAX);
     buf_reset(out);
     text_add(out, slice_make(head, sizeof(head)));
     if (self->compressed) { rows = compress(rows, &scratch); }
     if (self->encrypted) {
-        backup_cipher_encrypt(&self->cipher, rows, out);
+        store_cipher_encrypt(&self->cipher, rows, out);
     } else {
         text_add(out, rows);
     }
@@ -94,7 +91,7 @@ void backup_block_encode(struct backup_codec *self, struct slice rows, struct bu
     buf_deinit(&scratch);
 }
 
-enum status backup_block_decode(struct backup_codec *self, struct slice block, struct buf *out) {
+enum status store_block_decode(struct store_codec *self, struct slice block, struct buf *out) {
     struct codec_reader reader;
     codec_reader_init(&reader, block);
     const uint32_t size = codec_get_u32(&reader);
@@ -108,7 +105,7 @@ enum status backup_block_decode(struct backup_codec *self, struct slice block, s
     struct buf scratch;
     buf_init(&scratch, TEXT_BUF_MAX);
     if (self->encrypted) {
-        st = backup_cipher_decrypt(&self->cipher, body, &scratch);
+        st = store_cipher_decrypt(&self->cipher, body, &scratch);
         body = buf_slice(&scratch);
     }
     if (st == STATUS_OK && self->compressed) {

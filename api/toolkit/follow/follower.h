@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// follower.h - claims and saves the record of a continuous backup, a ledger or a feed.
+// follower.h - what continuous backups, ledgers and feeds share: their record, and its checks.
 // Invariants: the cluster keeps the history after a saved position for FOLLOWER_TTL_MS. A process
 //             with a lower LIGHTCONE_FENCE than the record's cannot change it.
 // Ownership:  everything is borrowed. A visit only borrows its response.
@@ -7,9 +7,12 @@
 // See:        docs/internals/protocols/followers.md; tests/cluster/streams/follower_test.py
 #pragma once
 
+#include "api/client/lightcone_stream.h"
 #include "api/toolkit/session/retain.h"
 
 #include <stdatomic.h>
+
+// --- The record
 
 enum { FOLLOWER_TTL_MS = 7 * 24 * 3600 * 1000 };
 
@@ -47,8 +50,35 @@ NODISCARD enum status follower_claim(struct follower_record *self,
 NODISCARD enum status follower_save(struct follower_record *self,
                                     const struct follower_position *position, retain_visit_fn visit,
                                     void *ctx, struct err *err);
-// For a command that would retry forever. Returns true and sets WRONG_CLUSTER if the session can
-// never work again, because all nodes were reset, or another cluster has taken their addresses.
-bool follower_is_cut_off(const struct session *session, struct err *err);
 // Returns LIGHTCONE_FENCE, or 0.
 uint64_t follower_fence(void);
+
+// --- Breaks in the history
+
+// A session is cut off if it can never work again, because all nodes were reset, or another cluster
+// has taken their addresses. If a call's reason says so, this sets its error to WRONG_CLUSTER.
+bool follower_note_cut_off(const char *reason, struct err *err);
+// For a command that would retry forever. Makes a call, and sets *err only if it is cut off.
+bool follower_is_cut_off(const struct session *session, struct err *err);
+// Returns whether the error is that a node has refused a session from before a reset.
+bool follower_was_reset(const struct err *err);
+
+#define FOLLOWER_RECOVERED "an unsafe recovery may have lost commits"
+// Returns the time of the keyspace's last unsafe recovery, or 0.
+uint64_t follower_recovered_at(const Lightcone__V1__MapGetResponse *map, uint32_t keyspace);
+
+// --- Timestamps
+
+// Raises *present to a current timestamp outside any in-place restore. `spare_id` is for a pin.
+NODISCARD enum status follower_find_start(const struct session *session, uint64_t spare_id,
+                                          const char *owner_prefix, uint64_t *present,
+                                          struct err *err);
+
+struct follower_interval {
+    uint64_t resolved;
+    uint64_t last;  // the timestamp at which to stop; 0 = none yet
+    bool is_due;
+};
+// Returns whether to save the changes up to `resolved`. An idle lazy watch is behind, so at the end
+// of an interval this asks it to resolve the present, and returns false until it has.
+bool follower_should_save(struct lc_watch *watch, struct follower_interval interval);
