@@ -10,6 +10,11 @@
 
 #include <zstd.h>
 
+bool store_rows_equal(const struct store_row *a, const struct store_row *b) {
+    return slice_equal(a->key, b->key) && a->type == b->type && slice_equal(a->value, b->value) &&
+           a->expires_at == b->expires_at && a->stock == b->stock;
+}
+
 void store_row_encode(struct buf *out, const struct store_row *row) {
     struct codec_writer w;
     codec_writer_init(&w, out);

@@ -21,6 +21,9 @@ struct store_row {
     struct slice state;
 };
 
+// Ignores the version and the state.
+bool store_rows_equal(const struct store_row *a, const struct store_row *b);
+
 // The rows of a keyspace at one timestamp.
 struct store_source {
     enum status (*next)(struct store_source *self, struct store_row *out, struct err *err);

@@ -2,39 +2,30 @@
 // Reads only manifests, the catalog history and file names, and needs no cluster.
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/text.h"
+#include "api/toolkit/session/columns.h"
 #include "api/tools/backup/format/backup_format.h"
 #include "api/tools/backup/live/backup_live.h"
 #include "api/tools/backup/restore/backup_restore.h"
 #include "dataplane/base/mem.h"
 
-#include <inttypes.h>
 #include <string.h>
 
-static void print_table(struct cli *cli, const struct backup_inventory *inventory,
-                        const uint64_t *reaches, const json_t *clusters) {
-    static const struct table_column columns[] = {{.title = "ID"},
-                                                  {.title = "TIMESTAMP"},
-                                                  {.title = "ROWS", .right = true},
-                                                  {.title = "SIZE", .right = true},
-                                                  {.title = "KIND", .elastic = true},
-                                                  {.title = "CLUSTER"},
-                                                  {.title = "LOG UNTIL"}};
+static void describe_backup(struct columns *out, const struct backup_manifest *backup,
+                            uint64_t reach) {
+    (void)json_object_update_new(out->json, backup_manifest_json(backup));
+    cli_json_timestamp(out->json, "restorable_until", reach);
+    columns_text(out, "ID", NULL, backup->id);
+    columns_number(out, "TIMESTAMP:time", NULL, backup->timestamp);
+    columns_number(out, "ROWS", NULL, backup->state.rows);
+    columns_number(out, "SIZE:size", NULL, backup_manifest_size(backup));
+    columns_cell(out, "KIND", "%s%s%s", backup->finished ? "" : "unfinished, ",
+                 backup->parent[0] != '\0' ? "on top of " : "full", backup->parent);
+    if (backup->cluster_id[0] != '\0') { columns_cell(out, "CLUSTER", "%.8s", backup->cluster_id); }
+    if (reach > backup->timestamp) { columns_number(out, "LOG UNTIL:time", NULL, reach); }
+}
+
+static void print_clusters(struct cli *cli, const json_t *clusters) {
     char text[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    for (size_t i = 0; i < inventory->count; i++) {
-        const struct backup_manifest *it = &inventory->items[i];
-        table_cell(&table, "%s", it->id);
-        table_cell(&table, "%s", text_format_timestamp(it->timestamp, text));
-        table_cell(&table, "%" PRIu64, it->state.rows);
-        table_cell(&table, "%s", units_format_size(backup_manifest_size(it), text));
-        table_cell(&table, "%s%s%s", it->finished ? "" : "unfinished, ",
-                   it->parent[0] != '\0' ? "on top of " : "full", it->parent);
-        table_cell(&table, "%.8s", it->cluster_id[0] != '\0' ? it->cluster_id : "-");
-        table_cell(&table, "%s",
-                   reaches[i] > it->timestamp ? text_format_timestamp(reaches[i], text) : "-");
-    }
-    cli_print_table(cli, &table);
     for (size_t i = json_array_size(clusters); i > 0; i--) {
         const json_t *it = json_array_get(clusters, i - 1);
         struct buf missing;
@@ -63,13 +54,7 @@ static void print_changes(struct cli *cli, const json_t *changes) {
     }
 }
 
-static void print_json(struct cli *cli, const struct backup_inventory *inventory,
-                       const uint64_t *reaches, const json_t *clusters, json_t *changes) {
-    json_t *list = json_array();
-    for (size_t i = 0; i < inventory->count; i++) {
-        (void)json_array_append_new(list, backup_manifest_json(&inventory->items[i]));
-        cli_json_timestamp(json_array_get(list, i), "restorable_until", reaches[i]);
-    }
+static json_t *clusters_json(const json_t *clusters) {
     json_t *cluster_list = json_array();
     for (size_t i = json_array_size(clusters); i > 0; i--) {
         const json_t *it = json_array_get(clusters, i - 1);
@@ -79,10 +64,22 @@ static void print_json(struct cli *cli, const struct backup_inventory *inventory
         cli_json_timestamp(item, "timestamp", backup_json_number(it, "timestamp"));
         (void)json_array_append_new(cluster_list, item);
     }
-    json_t *object = json_pack("{s:o,s:o,s:O}", "backups", list, "cluster_backups", cluster_list,
-                               "keyspace_changes", changes);
-    cli_json_u64(object, "unreadable", inventory->unreadable);
-    cli_print_json(cli, object);
+    return cluster_list;
+}
+
+static void show(struct cli *cli, const struct backup_inventory *inventory, const uint64_t *reaches,
+                 const json_t *clusters, json_t *changes) {
+    struct columns *out = columns_create(cli);
+    for (size_t i = 0; i < inventory->count; i++) {
+        describe_backup(columns_row(out), &inventory->items[i], reaches[i]);
+    }
+    json_t *more = json_pack("{s:o,s:O}", "cluster_backups", clusters_json(clusters),
+                             "keyspace_changes", changes);
+    cli_json_u64(more, "unreadable", inventory->unreadable);
+    columns_show(out, "backups", more, "ID, TIMESTAMP, >ROWS, >SIZE, ~KIND, CLUSTER, LOG UNTIL");
+    if (cli->format == CLI_JSON) { return; }
+    print_clusters(cli, clusters);
+    print_changes(cli, changes);
 }
 
 static enum cli_exit run(struct cli *cli) {
@@ -104,12 +101,7 @@ static enum cli_exit run(struct cli *cli) {
             inventory.unreadable++ == 0) {
             inventory.why = err;
         }
-        if (cli->format == CLI_JSON) {
-            print_json(cli, &inventory, reaches, clusters, changes);
-        } else {
-            print_table(cli, &inventory, reaches, clusters);
-            print_changes(cli, changes);
-        }
+        show(cli, &inventory, reaches, clusters, changes);
         if (inventory.unreadable > 0) { cli_warn(cli, "%s", inventory.why.message); }
     }
     json_decref(clusters);

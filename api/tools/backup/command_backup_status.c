@@ -3,6 +3,7 @@
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/base/wait.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/retain.h"
 #include "api/tools/backup/create/backup_create.h"
 #include "api/tools/backup/format/backup_format.h"
@@ -29,8 +30,8 @@ static json_t *add_row(struct visit *self, const char *keyspace, json_t *item) {
     return item;
 }
 
-// A running follower needs its pin, or the shards drop the journal that it has yet to read. Only
-// time tells it from one that was killed.
+// A running follower needs its pin, or the shards drop the journal that it has yet to read. It
+// differs from one that was killed only in that it renews the pin.
 static bool may_be_running(struct visit *self, const char *name, const json_t *item) {
     const uint64_t until = backup_json_number(item, "pinned_until");
     if (until == 0) { return false; }
@@ -100,28 +101,19 @@ static enum status visit_all(struct visit *self, const struct session *session, 
     return st;
 }
 
-static void print_table(const struct visit *self) {
-    static const struct table_column columns[] = {{.title = "KEYSPACE", .elastic = true},
-                                                  {.title = "BACKUP"},
-                                                  {.title = "SAVED UNTIL"},
-                                                  {.title = "DUE"},
-                                                  {.title = "ID"}};
-    static const char *const times[] = {"saved_until", "due"};
-    char text[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+static void show(const struct visit *self) {
+    struct columns *out = columns_create(self->cli);
     for (size_t i = 0; i < json_array_size(self->rows); i++) {
-        const json_t *it = json_array_get(self->rows, i);
-        table_cell(&table, "%s", backup_json_text(it, "keyspace"));
-        table_cell(&table, "%s", backup_json_text(it, "kind"));
-        for (size_t k = 0; k < sizeof(times) / sizeof(times[0]); k++) {
-            const uint64_t time = backup_json_number(it, times[k]);
-            table_cell(&table, "%s", time != 0 ? text_format_timestamp(time, text) : "-");
-        }
-        const char *id = backup_json_text(it, "id");
-        table_cell(&table, "%s", id[0] != '\0' ? id : "-");
+        json_t *it = json_array_get(self->rows, i);
+        (void)json_object_update(columns_row(out)->json, it);
+        columns_text(out, "KEYSPACE", NULL, backup_json_text(it, "keyspace"));
+        columns_text(out, "BACKUP", NULL, backup_json_text(it, "kind"));
+        columns_number(out, "SAVED UNTIL:time|-", NULL, backup_json_number(it, "saved_until"));
+        columns_number(out, "DUE:time|-", NULL, backup_json_number(it, "due"));
+        columns_text(out, "ID|-", NULL, backup_json_text(it, "id"));
     }
-    cli_print_table(self->cli, &table);
+    columns_show(out, self->stops ? "stopped" : "backups", NULL,
+                 "~KEYSPACE, BACKUP, SAVED UNTIL, DUE, ID");
 }
 
 static enum cli_exit run_with(struct visit self) {
@@ -141,10 +133,8 @@ static enum cli_exit run_with(struct visit self) {
     } else if (self.id != 0 && self.failed == 0 && json_array_size(self.rows) == 0) {
         exit = cli_fail_text(cli, STATUS_NOT_FOUND, "the keyspace has no backup with this id",
                              "lightcone backup status");
-    } else if (cli->format == CLI_JSON) {
-        cli_print_json(cli, json_pack("{s:O}", self.stops ? "stopped" : "backups", self.rows));
     } else {
-        print_table(&self);
+        show(&self);
     }
     json_decref(self.rows);
     json_decref(self.pins);

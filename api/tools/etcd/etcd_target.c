@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The steps are: fence, rename, (import), lift the fence, rename back. The name and the fence show a
-// later run how far an earlier one got. The fence's note is the keyspace's real name.
+// The steps are: fence, rename, (import), lift the fence, rename back. The name and the fence show
+// a later run how far an earlier one got. The fence's note is the keyspace's real name.
 #include "api/tools/etcd/etcd_target.h"
 
 #include "api/etcd/core/etcd_layout.h"

@@ -257,19 +257,19 @@ static enum status await_follower(struct bucket *self, struct err *err) {
     if (st == STATUS_FAILED_PRECONDITION) {
         return err_set(err, st, "another `ledger erase` is running: try again when it is done");
     }
-    struct wait patience = wait_start(YIELD_MS, 0);
+    struct wait deadline = wait_start(YIELD_MS, 0);
     json_int_t file = 0;
     while (st == STATUS_OK && (st = load_state(self, err)) == STATUS_OK &&
-           json_is_true(json_object_get(self->state, "writing")) && !wait_is_over(&patience)) {
+           json_is_true(json_object_get(self->state, "writing")) && !wait_is_over(&deadline)) {
         const json_int_t newest = json_integer_value(json_object_get(self->state, "file"));
-        if (newest != file) { patience = wait_start(YIELD_MS, 0); }
+        if (newest != file) { deadline = wait_start(YIELD_MS, 0); }
         file = newest;
         wait_pause(YIELD_POLL_MS);
     }
     return st;
 }
 
-// The state tells an unfinished first snapshot from a copy that lacks its checkpoint.
+// The state distinguishes an unfinished first snapshot from a copy that lacks its checkpoint.
 static enum status check_unused(struct bucket *self, struct err *err) {
     json_t *names = json_object();
     enum status st = self->s3->list(self->s3, "", names, err);

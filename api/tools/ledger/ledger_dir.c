@@ -215,7 +215,7 @@ static enum status claim(struct ledger_store *store, struct err *err) {
 
 // --- The store
 
-// An empty `checkpoint.next` tells an unfinished first snapshot from a lost checkpoint.
+// An empty `checkpoint.next` distinguishes an unfinished first snapshot from a lost checkpoint.
 static enum status create(struct ledger_store *store, struct err *err) {
     if (!has(store, LEDGER_NEXT_CHECKPOINT) &&
         (has(store, LEDGER_RECORDS) || has(store, LEDGER_TILES))) {

@@ -20,7 +20,7 @@ enum {
     WAIT_MS = 100,
     RESOLVED_MS = 1000,
     RESOLVED_ONCE_MS = 200,
-    PATIENCE_MS = 60000,   // with a stalled watch, while someone waits for the last seal
+    STALL_MS = 60000,      // with a stalled watch, while someone waits for the last seal
     FIRST_SEAL_MS = 1000,  // after resuming, so that frequent restarts cannot prevent all seals
     LAST_ATTEMPTS = 3,     // with --once, or after a signal
 };
@@ -179,8 +179,8 @@ static bool should_seal(const struct follower *self, struct lc_watch *watch, boo
 static enum status fill_interval(struct follower *self, struct lc_watch *watch,
                                  uint64_t interval_ms, struct err *err) {
     const struct wait interval = wait_start(interval_ms, 0);
-    const uint64_t patience_ms = max_u64(PATIENCE_MS, self->options->cli->timeout_ms);
-    struct wait patience = wait_start(patience_ms, 0);
+    const uint64_t stall_ms = max_u64(STALL_MS, self->options->cli->timeout_ms);
+    struct wait deadline = wait_start(stall_ms, 0);
     do {
         const uint64_t progress = self->resolved + self->writer.tree->count;
         const enum status st = add_changes(self, watch, err);
@@ -189,8 +189,8 @@ static enum status fill_interval(struct follower *self, struct lc_watch *watch,
                               self->resolved + self->writer.tree->count + lc_watch_idle_at(watch),
                               STALLED);
         if (self->last == 0 || self->resolved + self->writer.tree->count != progress) {
-            patience = wait_start(patience_ms, 0);
-        } else if (wait_is_over(&patience)) {
+            deadline = wait_start(stall_ms, 0);
+        } else if (wait_is_over(&deadline)) {
             return err_set(err, STATUS_DEADLINE_EXCEEDED, STALLED);
         }
     } while (!should_seal(self, watch, wait_is_over(&interval)));

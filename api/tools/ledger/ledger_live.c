@@ -113,7 +113,7 @@ static enum status find_seal(struct comparison *self, struct ledger_tree *tree, 
     }
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     request.keyspace_id = session->keyspace;
-    (void)!retain_walk(session, request, note_restore, &self->at, err);  // or the scan will tell
+    (void)!retain_walk(session, request, note_restore, &self->at, err);  // or else the scan fails
     return self->at != 0 ? STATUS_OK
                          : err_set(err, STATUS_FAILED_PRECONDITION,
                                    "the last seal lies inside a restore: wait for the next seal");

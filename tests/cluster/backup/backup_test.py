@@ -177,7 +177,7 @@ class BackupTest(unittest.TestCase):
         self.assertIn("rows were already restored", self.command("backup", "restore", self.dir, "--into", name, "--resume").stderr)
         self.assertEqual(self.export(name), before)
 
-    def test_a_pin_outlasts_the_retention_and_a_backup_without_one_begins_anew(self):
+    def test_a_pin_outlasts_the_retention_and_a_backup_without_one_starts_over(self):
         self.command("keyspace", "alter", self.name, "--retention", "10s")
         self.fill(5000)
         broken = self.break_off()
@@ -205,14 +205,14 @@ class BackupTest(unittest.TestCase):
         folder = self.dir / self.create("--object-size", "100k")["id"]
         second, manifest = folder / "000002.rows", folder / "MANIFEST"
         whole, text = second.read_bytes(), manifest.read_bytes()
-        for path, content, told in ((second, whole[:5000] + bytes([whole[5000] ^ 1]) + whole[5001:], "000002.rows is damaged"),
+        for path, content, message in ((second, whole[:5000] + bytes([whole[5000] ^ 1]) + whole[5001:], "000002.rows is damaged"),
                                     (second, whole[:-1], "is truncated"), (second, b"", "does not match the manifest"),
                                     (second, (folder / "000001.rows").read_bytes(), "does not match the manifest"),
                                     (manifest, text.replace(b'"rows": 2000', b'"rows": 1999'), "manifest is damaged"),
                                     (manifest, text[:100], "manifest is damaged")):
             path.write_bytes(content)
-            self.refused(told, "backup", "verify", self.dir)
-            self.refused(told, "backup", "restore", self.dir, "--into", self.name, "--replace", "--resume")
+            self.refused(message, "backup", "verify", self.dir)
+            self.refused(message, "backup", "restore", self.dir, "--into", self.name, "--replace", "--resume")
             second.write_bytes(whole)
             manifest.write_bytes(text)
         manifest.write_bytes(text.replace(b"\n", b"\r\n"))  # as a copy through another system may leave it

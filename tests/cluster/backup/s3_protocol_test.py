@@ -16,8 +16,8 @@ from s3_mock import Refusal
 class Gate:
     """Holds the matching requests until `count` of them wait at once. `peak` is the most that ever did."""
 
-    def __init__(self, matches, count, patience_s=30):
-        self.matches, self.count, self.patience_s = matches, count, patience_s
+    def __init__(self, matches, count, timeout_s=30):
+        self.matches, self.count, self.timeout_s = matches, count, timeout_s
         self.waiting, self.peak, self.mutex, self.open = 0, 0, threading.Lock(), threading.Event()
 
     def __call__(self, request):
@@ -26,7 +26,7 @@ class Gate:
                 self.waiting += 1
                 self.peak = max(self.peak, self.waiting)
             if self.peak < self.count:
-                self.open.wait(self.patience_s)
+                self.open.wait(self.timeout_s)
             self.open.set()
 
 
@@ -393,15 +393,15 @@ class LockTest(MockCase):
 
     def test_the_loser_of_a_race_is_refused(self):
         lock = self.interrupt()
-        self.bucket.before = lambda request: request.method == "PUT" and request.key == lock and self.bucket.objects.update({lock: b"30 rival 0"})
+        self.bucket.before = lambda request: request.method == "PUT" and request.key == lock and self.bucket.objects.update({lock: b"30 other 0"})
         self.refused('create $KS --to "$TO" --resume', "is being written")
-        self.assertEqual(self.bucket.objects[lock], b"30 rival 0")
+        self.assertEqual(self.bucket.objects[lock], b"30 other 0")
 
     # Regression: a live holder lost its lock if the server's Date was ahead of its Last-Modified.
     def test_the_clocks_of_the_server_do_not_expire_a_lock(self):
         lock = self.interrupt()
         self.bucket.modified[lock] = time.time() - 2000
-        self.bucket.before = lambda request: self.bucket.objects.update({lock: b"30 rival %d" % time.time_ns()})
+        self.bucket.before = lambda request: self.bucket.objects.update({lock: b"30 other %d" % time.time_ns()})
         self.refused('create $KS --to "$TO" --resume', "is being written")
 
     def test_an_old_or_archived_lock_is_taken_over(self):
@@ -415,11 +415,11 @@ class LockTest(MockCase):
     # Regression: a lock that could not be read with expired credentials was overwritten, or the command ran without one.
     def test_refused_credentials_do_not_bypass_a_lock(self):
         lock = self.interrupt()
-        self.bucket.objects[lock] = b"30 rival 0"
+        self.bucket.objects[lock] = b"30 other 0"
         for methods in ["GET"], ["GET", "PUT"]:
             self.refuse(lambda request: request.method in methods and request.key == lock, 400, "ExpiredToken")
             self.refused('create $KS --to "$TO" --resume', "have expired")
-            self.assertEqual(self.bucket.objects[lock], b"30 rival 0")
+            self.assertEqual(self.bucket.objects[lock], b"30 other 0")
 
     def test_a_server_may_reject_conditions_or_locks(self):
         for matches in (lambda request: request.conditional), (lambda request: request.key.endswith("LOCK")):
@@ -434,9 +434,9 @@ class LockTest(MockCase):
         lock = self.interrupt()
         for theirs, ours in (b" 7", "7"), (b" 7", "6"), (b" 7", ""), (b" 0", "8"), (b"", "8"):
             self.environment["LIGHTCONE_FENCE"] = ours
-            self.bucket.before = lambda request: self.bucket.objects.update({lock: b"1000 rival %d%s" % (time.time_ns(), theirs)})
+            self.bucket.before = lambda request: self.bucket.objects.update({lock: b"1000 other %d%s" % (time.time_ns(), theirs)})
             self.refused('create $KS --to "$TO" --resume', "is being written")
-        self.bucket.before, self.bucket.objects[lock] = lambda request: None, b"1000 rival 0 7"
+        self.bucket.before, self.bucket.objects[lock] = lambda request: None, b"1000 other 0 7"
         self.create("--resume")
 
     def test_a_higher_fencing_token_outlasts_a_late_renewal(self):
@@ -447,10 +447,10 @@ class LockTest(MockCase):
         def overwrite(content):
             with self.bucket.mutex:
                 self.bucket.objects[lock] = content
-        overwrite(b"3 rival 0 6\n")
+        overwrite(b"3 other 0 6\n")
         wait(lambda: self.bucket.objects[lock].endswith(b" 7\n"), what="a renewal")
         self.assertNotIn("taken over", self.errors())
-        wait(lambda: overwrite(b"3 rival %d 8\n" % time.time_ns()) or "taken over the lock" in self.errors(), 60, "the follower giving way")
+        wait(lambda: overwrite(b"3 other %d 8\n" % time.time_ns()) or "taken over the lock" in self.errors(), 60, "the follower giving way")
 
     def test_a_second_follower_is_refused_until_the_first_has_crashed(self):
         self.environment["LIGHTCONE_S3_LOCK_SECONDS"] = "9"
@@ -463,7 +463,7 @@ class LockTest(MockCase):
             lock, = (key for key in self.bucket.objects if key.startswith("a+b &é/log-") and key.endswith("LOCK"))
 
         def take_over():
-            self.bucket.objects[lock] = b"9 rival %d" % time.time_ns()
+            self.bucket.objects[lock] = b"9 other %d" % time.time_ns()
             return "taken over the lock" in self.errors()
         wait(take_over, deadline=60, what="the follower giving way")
 
@@ -589,7 +589,7 @@ class TransferTest(MockCase):
         self.fill(12, 900_000)
         self.environment["LIGHTCONE_S3_BUFFER_MB"] = "3"
         for method, line in ("PUT", 'create $KS --to "$TO" --object-size 900000'), ("GET", 'verify "$TO"'):
-            gate = self.bucket.before = Gate(lambda request: request.method == method and request.key.endswith(".rows"), 4, patience_s=2)
+            gate = self.bucket.before = Gate(lambda request: request.method == method and request.key.endswith(".rows"), 4, timeout_s=2)
             self.ask(line)
             self.assertLessEqual(gate.peak, 3)
 

@@ -38,7 +38,7 @@ class Receiver(http.server.BaseHTTPRequestHandler):
         content = f"{self.headers['webhook-id']}.{self.headers['webhook-timestamp']}.".encode() + body
         is_signed = self.headers["webhook-signature"] == "v1," + base64.b64encode(hmac.digest(SECRET, content, "sha256")).decode()
         self.server.headers = self.headers
-        status = self.server.judge(body) if is_signed and self.headers["content-type"] == "application/json" else 401
+        status = self.server.respond(body) if is_signed and self.headers["content-type"] == "application/json" else 401
         if status == 204 and self.headers["webhook-id"] not in self.server.ids:
             self.server.ids.add(self.headers["webhook-id"])
             self.server.events += json.loads(body)
@@ -84,7 +84,7 @@ class FeedTest(TopicCase):
         super().setUp()
         self.server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Receiver))
         self.events = self.server.events = []
-        self.server.ids, self.server.judge = set(), lambda body: 204
+        self.server.ids, self.server.respond = set(), lambda body: 204
         threading.Thread(target=self.server.serve_forever, args=(0.05,)).start()
         self.addCleanup(self.server.shutdown)
         (self.folder / "secret").write_bytes(base64.b64encode(SECRET))
@@ -149,18 +149,18 @@ class FeedTest(TopicCase):
 
     def test_an_interrupted_scan_resumes_where_it_stopped(self):
         self.start = self.write(*(b"%04d" % number for number in range(2500)))
-        self.server.judge = lambda body: 400 if b'"2400"' in body else 204
+        self.server.respond = lambda body: 400 if b'"2400"' in body else 204
         sender = self.begin("--scan")
         self.says(sender, "refuses the event of key 2400")
         self.stop(sender)
-        self.server.judge = lambda body: 204
+        self.server.respond = lambda body: 204
         self.send()
         self.reach(self.start)
         counts = collections.Counter(key for _, key, _ in changes(self.events))
         self.assertEqual((len(counts), counts["2000"]), (2501, 1))
 
     def test_a_refusal_stalls_the_feed_and_a_size_limit_does_not(self):
-        self.server.judge = lambda body: 413 if len(body) > 2000 else 400 if b"poison" in body else 204
+        self.server.respond = lambda body: 413 if len(body) > 2000 else 400 if b"poison" in body else 204
         self.write(*(b"%d" % number for number in range(100)))
         refused = self.write(b"poison")
         last = self.write(b"z")
@@ -169,13 +169,13 @@ class FeedTest(TopicCase):
         self.stop(sender)
         self.assertEqual(len(changes(self.events)), 100)
         self.assertLess(int(self.pins()[0]["at"]), refused)
-        self.server.judge = lambda body: 204
+        self.server.respond = lambda body: 204
         self.send()
         self.reach(last)
         self.assertEqual(len(histories(self.events)), 102)
 
     def test_an_operator_skips_only_the_refused_events(self):
-        self.server.judge = lambda body: 400 if b"poison" in body else 500 if b"crash" in body else 204
+        self.server.respond = lambda body: 400 if b"poison" in body else 500 if b"crash" in body else 204
         self.write(b"a", value=b"poison")
         self.write(b"a", value=b"crash")
         last = self.write(b"a", b"z")
@@ -194,7 +194,7 @@ class FeedTest(TopicCase):
     def test_requests_shrink_to_what_a_slow_webhook_finishes(self):
         stuck = threading.Event()
         self.addCleanup(stuck.set)
-        self.server.judge = lambda body: 204 if len(json.loads(body)) <= 60 else stuck.wait() and 500
+        self.server.respond = lambda body: 204 if len(json.loads(body)) <= 60 else stuck.wait() and 500
         last = self.write(*(b"%d" % number for number in range(100)))
         self.begin("--timeout", "2s")
         self.reach(last)
@@ -203,7 +203,7 @@ class FeedTest(TopicCase):
     def test_requests_grow_again_for_a_webhook_that_is_always_slow(self):
         refused, accepted = [], []
 
-        def judge(body):
+        def respond(body):
             if b'"put"' not in body:
                 return 204
             if 1 not in refused:
@@ -212,7 +212,7 @@ class FeedTest(TopicCase):
             time.sleep(1.1)
             accepted.append(len(json.loads(body)))
             return 204
-        self.server.judge = judge
+        self.server.respond = respond
         self.write(*(b"%d" % number for number in range(100)))
         self.begin("--timeout", "2s")
         wait(lambda: len(accepted) >= 5, 60, "five requests")
@@ -220,7 +220,7 @@ class FeedTest(TopicCase):
 
     def test_the_request_size_outlasts_a_batch(self):
         statuses = []
-        self.server.judge = lambda body: statuses.append(413 if len(body) > 100000 else 204) or statuses[-1]
+        self.server.respond = lambda body: statuses.append(413 if len(body) > 100000 else 204) or statuses[-1]
         for part in range(10):
             self.start = self.write(*(b"%d-%d" % (part, number) for number in range(500)), value=b"x" * 500)
         self.begin("--scan")
@@ -230,7 +230,7 @@ class FeedTest(TopicCase):
 
     def test_retry_after_pauses_the_requests_but_not_the_pin(self):
         requests = []
-        self.server.judge = lambda body: requests.append(body) or 429
+        self.server.respond = lambda body: requests.append(body) or 429
         (self.folder / "headers").write_text("# the gateway's key\nAuthorization: Bearer hidden\n")
         sender = self.begin("--header-file", self.folder / "headers", LIGHTCONE_JOB_FD=1)
         saves = (line for line in sender.stdout if line.startswith("position"))
@@ -241,13 +241,13 @@ class FeedTest(TopicCase):
     def test_an_interrupted_scan_starts_over_at_its_snapshot(self):
         for part in range(3):
             self.start = self.write(*(b"k%d-%d" % (part, number) for number in range(700)))
-        self.server.judge = lambda body: 503 if self.events else 204
+        self.server.respond = lambda body: 503 if self.events else 204
         sender = self.begin("--scan")
         self.says(sender, "HTTP 503")
         sender.kill()
         self.assertEqual(resolved(self.events), 0)
         last = self.write(b"k2-699", value=b"new")
-        self.server.judge = lambda body: 204
+        self.server.respond = lambda body: 204
         sender = self.send()
         self.reach(last)
         self.stop(sender)
@@ -585,7 +585,7 @@ class FeedTest(TopicCase):
     def test_a_sender_keeps_its_lease_during_a_slow_request(self):
         arrived, released = threading.Event(), threading.Event()
         self.addCleanup(released.set)
-        self.server.judge = lambda body: (arrived.set(), released.wait(90), 204)[-1]
+        self.server.respond = lambda body: (arrived.set(), released.wait(90), 204)[-1]
         first = self.begin("--timeout", "90s")
         self.assertTrue(arrived.wait(60))
         self.ends(self.begin(), 1, "another sender is running")

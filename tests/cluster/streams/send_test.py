@@ -29,7 +29,7 @@ class Receiver(http.server.BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers["content-length"]))
         self.server.posts.append((self.headers, body))
         self.server.paths.append(self.path)
-        self.send_response(self.server.judge(body))
+        self.send_response(self.server.respond(body))
         self.send_header("location", "/elsewhere")
         if body == b"429":
             self.send_header("retry-after", "600")
@@ -55,12 +55,12 @@ def accepted(received):
 
 
 class SendTest(TopicCase):
-    def serve(self, judge=lambda body: 204, tls=None):
+    def serve(self, respond=lambda body: 204, tls=None):
         server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Receiver))
         server.socket.listen(128)
         if tls:
             server.socket = tls.wrap_socket(server.socket, server_side=True)
-        server.posts, server.paths, server.judge = [], [], judge
+        server.posts, server.paths, server.respond = [], [], respond
         threading.Thread(target=server.serve_forever).start()
         self.addCleanup(server.shutdown)
         self.url = f"{'https' if tls else 'http'}://127.0.0.1:{server.server_port}/hook?token=hidden"
@@ -142,7 +142,7 @@ class SendTest(TopicCase):
         sender = self.hook("--concurrency", 8)
         next(line for line in sender.stderr if "probing every 2 s" in line)
         self.assertLess(len(server.posts), 20)
-        server.judge = lambda body: 200
+        server.respond = lambda body: 200
         self.drained()
         self.assertIn("the receiver has recovered", self.stop(sender)[1])
 
@@ -156,7 +156,7 @@ class SendTest(TopicCase):
         while len([it for it in reports if it[0] == "position"]) < 2 or not any("the receiver is down" in it[1] for it in reports):
             reports.append(sender.stdout.readline().split(" ", 1))
         self.assertLessEqual(max(int(text) for kind, text in reports if kind == "position"), waiting)
-        server.judge = lambda body: 200
+        server.respond = lambda body: 200
         self.assertIn("problem \n", sender.stdout)
         recovered = self.commit(put(b"a")).timestamp
         self.assertTrue(any(int(line.split()[1]) > recovered for line in sender.stdout if line.startswith("position")))
@@ -168,7 +168,7 @@ class SendTest(TopicCase):
         wait(lambda: len(server.posts) > len(KEYS[::3]) + 1, 60, "retries")
         self.assertIn(f"HTTP {status}", self.stop(sender)[1])
         self.assertEqual(self.show(dead=True), [])
-        server.judge = lambda body: delivered.append(body.split()) or 200
+        server.respond = lambda body: delivered.append(body.split()) or 200
         sender = self.hook()
         self.drained()
         self.stop(sender)
@@ -189,7 +189,7 @@ class SendTest(TopicCase):
             sender = self.hook()
             wait(lambda: len(server.posts) >= 4, 60, "retries")
             self.assertEqual(self.show(dead=True), [], status)
-            server.judge = lambda body: 200
+            server.respond = lambda body: 200
             self.drained()
             self.stop(sender)
             self.assertEqual([body for _, body in server.posts[-2:]], [b"1", b"2"])

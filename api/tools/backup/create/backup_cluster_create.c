@@ -12,7 +12,7 @@
 
 #include <string.h>
 
-#define PATIENCE_NS UINT64_C(15000000000)  // for elections; all keyspaces share it
+#define PIN_WAIT_NS UINT64_C(15000000000)  // for elections; all keyspaces share it
 #define RENEW_NS    (UINT64_C(3600) * 1000000000)
 
 struct saving {
@@ -92,7 +92,7 @@ static enum status pin_one(struct saving *self, size_t place, uint64_t at, uint6
 
 // Pins the keyspaces that have yet to be saved. An `at` of 0 raises the timestamp to the present.
 static enum status pin_from(struct saving *self, size_t first, uint64_t at) {
-    const uint64_t until_ns = progress_now_ns() + PATIENCE_NS;
+    const uint64_t until_ns = progress_now_ns() + PIN_WAIT_NS;
     enum status st = STATUS_OK;
     for (size_t i = first; i < json_array_size(self->keyspaces) && st == STATUS_OK;) {
         if (at == 0 || saved_before(self, i) == NULL) { st = pin_one(self, i, at, until_ns); }
@@ -202,7 +202,7 @@ static void inherit_catalog(struct saving *self) {
 }
 
 // Sets *should_repeat if the quorum returned after the keyspaces were listed without it.
-static enum status survey(struct saving *self, bool *should_repeat) {
+static enum status pin_and_describe(struct saving *self, bool *should_repeat) {
     const uint64_t stale_ns = self->cli->stale_ns;
     enum status st = describe(self);
     if (st == STATUS_OK) { st = pin_from(self, 0, 0); }
@@ -222,10 +222,10 @@ static enum status survey(struct saving *self, bool *should_repeat) {
 static enum status begin_again(struct saving *self) {
     char id[BACKUP_ID_SIZE];
     bool should_repeat = false;
-    enum status st = survey(self, &should_repeat);
+    enum status st = pin_and_describe(self, &should_repeat);
     if (st == STATUS_OK && should_repeat) {
         give_up(self);
-        st = survey(self, &should_repeat);
+        st = pin_and_describe(self, &should_repeat);
     }
     backup_id_make(BACKUP_CLUSTER_PREFIX "all", self->timestamp, self->pin, id);
     cli_json_string(self->cluster, "id", id);

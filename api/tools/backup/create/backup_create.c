@@ -267,9 +267,9 @@ static enum status write_row(struct creating *self, const struct store_row *row)
     if (!slice_equal(self->old.key, row->key)) {
         return backup_writer_add(self->writer, row, self->err);
     }
-    // A restore tells from a home's versions which of its writes another home may lack.
+    // A restore infers from a home's versions which of its writes another home may lack.
     const bool same =
-        backup_rows_equal(&self->old, row) && slice_equal(self->old.state, row->state) &&
+        store_rows_equal(&self->old, row) && slice_equal(self->old.state, row->state) &&
         (self->old.version == row->version || !shard_is_home(self->backup->keyspace_id));
     const enum status st = same ? STATUS_OK : backup_writer_add(self->writer, row, self->err);
     return st == STATUS_OK ? step_parent(self) : st;
@@ -332,7 +332,7 @@ static uint64_t last_inherited(const struct creating *self) {
 }
 
 // Leaves the outcomes up to `inherited` to the parent. If a reset of the nodes undid any of them,
-// it undid the newest. So *out_valid tells whether the cluster still has that one.
+// it undid the newest. So *out_valid says whether the cluster still has that one.
 static enum status copy_records(struct creating *self, struct backup_manifest *view,
                                 uint64_t inherited, bool *out_valid) {
     uint64_t last = 0;

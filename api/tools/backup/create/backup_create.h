@@ -59,7 +59,8 @@ const char *backup_create_hint(enum status failure);
 enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *spec,
                                     const char *only);
 
-// Applies backup_legacy_check_records to the last segment after the base, and returns its epoch, or else that of the base.
+// Applies backup_legacy_check_records to the last segment after the base, and returns its epoch, or
+// else that of the base.
 NODISCARD enum status backup_check_log_end(const struct backup_log *log,
                                            const struct backup_manifest *base, uint64_t *out_epoch,
                                            struct err *err);

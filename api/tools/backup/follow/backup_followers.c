@@ -25,10 +25,10 @@
 #define TICK_MS         50
 #define POLL_NS         SECOND_NS
 #define COMPLETE_NS     (300 * SECOND_NS)  // between attempts to complete a log
-#define SURVEY_NS       (SECOND_NS * 24 * 3600)
+#define RELOAD_NS       (SECOND_NS * 24 * 3600)
 #define GRACE_NS        (5 * SECOND_NS)  // for a base backup to finish, at the end
 #define KEEPER_GRACE_NS (SECOND_NS / 2)  // an interrupted round is resumed later
-enum { PATIENCE_TIMEOUTS = 3, LAG_SIZE = 2 * ERR_MESSAGE_SIZE };
+enum { STALL_TIMEOUTS = 3, LAG_SIZE = 2 * ERR_MESSAGE_SIZE };
 
 struct worker {
     struct worker *next;
@@ -52,10 +52,10 @@ struct followers {
     struct retry retry;
     json_t *deletions;  // by deletion_key: when to try to complete the log; INT64_MAX = never
     json_t *permitted;  // the last list of keyspaces whose data may be in the runner's region
-    uint64_t patience_ns;
+    uint64_t stall_ns;
     bool started;        // the first followers have been started
     uint64_t vacant_ns;  // since when no keyspace has the name; 0 = one has
-    uint64_t survey_ns;  // when all manifests are next read
+    uint64_t reload_ns;  // when all manifests are next read
     uint64_t position;   // the last that was reported
     bool stopping;
     bool incomplete;     // a keyspace was not saved up to the end
@@ -174,7 +174,7 @@ static void reap(struct followers *self) {
 static bool is_stalled(const struct followers *self, const struct worker *worker) {
     const struct backup_follower *follower = &worker->follower;
     return !follower->backing_up &&
-           follower->follow.advanced_ns + self->patience_ns < progress_now_ns();
+           follower->follow.advanced_ns + self->stall_ns < progress_now_ns();
 }
 
 // There is no position while the name is vacant, or a keyspace has no base backup yet.
@@ -238,7 +238,7 @@ static void note_names(struct followers *self, const json_t *keyspaces) {
 static void note_vacancy(struct followers *self, bool vacant) {
     const uint64_t now_ns = progress_now_ns();
     if (!vacant || self->vacant_ns == 0) { self->vacant_ns = vacant ? now_ns : 0; }
-    if (vacant && now_ns > self->vacant_ns + self->patience_ns) {
+    if (vacant && now_ns > self->vacant_ns + self->stall_ns) {
         (void)err_set(&self->failure, STATUS_NOT_FOUND,
                       "no keyspace is named %s any more: follow its new name, or use --all",
                       self->name);
@@ -320,7 +320,7 @@ static enum status blame_destination(const struct cli *cli, struct err *err) {
 }
 
 // Reads every manifest, which also checks the key. Repeating that forgets the pruned ones.
-static enum status survey(struct followers *self, struct err *err) {
+static enum status load_manifests(struct followers *self, struct err *err) {
     struct backup_shared *shared = &self->shared;
     struct backup_inventory inventory;
     enum status st = backup_create_open(shared->cli, &inventory, err);
@@ -330,7 +330,7 @@ static enum status survey(struct followers *self, struct err *err) {
     if (st == STATUS_OK && !self->started) {
         st = backup_origin_fetch(&shared->session, shared->cluster_id, err);
     }
-    if (st == STATUS_OK || self->started) { self->survey_ns = progress_now_ns() + SURVEY_NS; }
+    if (st == STATUS_OK || self->started) { self->reload_ns = progress_now_ns() + RELOAD_NS; }
     return st;
 }
 
@@ -354,13 +354,13 @@ static enum status lock_destination(struct followers *self, struct err *err) {
 
 static enum status poll_once(struct followers *self) {
     struct err err = {0};
-    enum status st = progress_now_ns() >= self->survey_ns ? survey(self, &err) : STATUS_OK;
-    const bool is_surveyed = st == STATUS_OK;
+    enum status st = progress_now_ns() >= self->reload_ns ? load_manifests(self, &err) : STATUS_OK;
+    const bool is_loaded = st == STATUS_OK;
     if (st == STATUS_OK && self->name == NULL && !self->started) {
         st = lock_destination(self, &err);
     }
     if (st == STATUS_OK) { st = poll_catalog(self, &err); }
-    if (st == STATUS_IO && is_surveyed) { st = blame_destination(self->shared.cli, &err); }
+    if (st == STATUS_IO && is_loaded) { st = blame_destination(self->shared.cli, &err); }
     if (st == STATUS_OK) {
         retry_succeed(&self->retry);
     } else if (backup_follow_is_fatal(st) || self->shared.recorder.is_foreign ||
@@ -486,7 +486,7 @@ enum cli_exit backup_followers_run(struct cli *cli, struct lc_client *client, st
         .keeper = {&self.shared, name, args_number(args, "keep"),
                    .lock = PTHREAD_MUTEX_INITIALIZER},
         .retry = {cli},
-        .patience_ns = (uint64_t)cli->timeout_ms * PATIENCE_TIMEOUTS * 1000000};
+        .stall_ns = (uint64_t)cli->timeout_ms * STALL_TIMEOUTS * 1000000};
     interrupt_catch();
     const enum cli_exit exit = supervise(&self);
     interrupt_release();

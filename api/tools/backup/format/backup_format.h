@@ -143,14 +143,14 @@ NODISCARD enum status backup_folder_check(const struct backup_manifest *backup, 
 // still lists them and serves the manifest.
 NODISCARD enum status backup_folder_probe(const struct backup_manifest *backup, struct err *err);
 
-// Record and tell whether `backup follow --keep` has read the backup back.
+// Record and report whether `backup follow --keep` has read the backup back.
 NODISCARD enum status backup_folder_set_verified(const struct backup_manifest *backup,
                                                  struct err *err);
 NODISCARD enum status backup_folder_is_verified(const struct backup_manifest *backup, bool *out,
                                                 struct err *err);
 
 NODISCARD enum status backup_folder_mark(struct store *store, const char *folder, struct err *err);
-// Tells whether a finished backup still exists, and is not marked.
+// Returns whether a finished backup still exists, and is not marked.
 NODISCARD enum status backup_folder_stays(const struct backup_manifest *backup, bool *out,
                                           struct err *err);
 // Removes a folder if it is marked. Files of other names stay, and the folder with them.
@@ -196,7 +196,7 @@ const struct backup_manifest *backup_inventory_find(const struct backup_inventor
 const struct backup_manifest *backup_inventory_newest(const struct backup_inventory *self,
                                                       const char *cluster_id, uint32_t keyspace_id,
                                                       uint64_t at);
-// Returns a timestamp that the backup in this folder is not later than, judging by its name and by
+// Returns a timestamp that the backup in this folder is not later than, based on its name and by
 // why it cannot be read. UINT64_MAX if that is not known.
 uint64_t backup_folder_time(const char *folder, enum status why);
 
@@ -210,8 +210,6 @@ enum { BACKUP_CHAIN_MAX = 256 };
 // Adds key, type, value and end. Versions are left out: a restore gives rows new ones.
 // Ignores a row that is gone.
 void backup_row_digest(struct digest *digest, const struct store_row *row);
-// Compares what the digest covers, and `stock`, which older backups lack.
-bool backup_rows_equal(const struct store_row *a, const struct store_row *b);
 bool backup_digests_equal(const struct digest *a, const struct digest *b);
 
 // Opens the state that a backup and its parents hold. NOT_FOUND: a parent is missing.

@@ -181,8 +181,8 @@ static void add_later(struct backup_names *self, const struct interval *interval
 }
 
 // Returns whether another keyspace may have had the name of an uncertain one.
-static bool has_rival(const struct backup_names *self, const struct interval *interval,
-                      const struct backup_name *item) {
+static bool may_share_name(const struct backup_names *self, const struct interval *interval,
+                           const struct backup_name *item) {
     const uint32_t serial = shard_keyspace_serial(item->id);
     for (const struct backup_name *it = self->items; it < self->items + self->count; it++) {
         if (it->uncertain && shard_keyspace_serial(it->id) != serial) { return true; }
@@ -202,7 +202,7 @@ static bool has_rival(const struct backup_names *self, const struct interval *in
 static void mark_ambiguous(struct backup_names *self, const struct interval *interval) {
     const struct backup_name *end = self->items + self->count;
     for (struct backup_name *it = self->items; it < end; it++) {
-        it->ambiguous |= it->uncertain && has_rival(self, interval, it);
+        it->ambiguous |= it->uncertain && may_share_name(self, interval, it);
         for (struct backup_name *home = self->items; it->ambiguous && home < end; home++) {
             home->ambiguous |= home->deleted == it->deleted &&
                                shard_keyspace_serial(home->id) == shard_keyspace_serial(it->id);

@@ -25,11 +25,6 @@ void backup_row_digest(struct digest *digest, const struct store_row *row) {
     if (row->expires_at != 0) { digest->hash = hash64_u64(digest->hash + row->expires_at); }
 }
 
-bool backup_rows_equal(const struct store_row *a, const struct store_row *b) {
-    return slice_equal(a->key, b->key) && a->type == b->type && slice_equal(a->value, b->value) &&
-           a->expires_at == b->expires_at && a->stock == b->stock;
-}
-
 bool backup_digests_equal(const struct digest *a, const struct digest *b) {
     return a->rows == b->rows && a->bytes == b->bytes && a->hash == b->hash && a->crc == b->crc;
 }

@@ -173,7 +173,7 @@ static enum status write_rows(struct loading *self, struct store_source *staged)
         while (st == STATUS_OK && present.key.size > 0 && slice_compare(present.key, row.key) < 0) {
             st = staged->next(staged, &present, self->err);
         }
-        if (st == STATUS_OK && !backup_rows_equal(&present, &row)) {
+        if (st == STATUS_OK && !store_rows_equal(&present, &row)) {
             st = write_row(self, &row,
                            slice_equal(present.key, row.key) ? &present : &(struct store_row){0});
         }

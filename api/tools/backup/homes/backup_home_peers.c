@@ -122,7 +122,7 @@ static json_t *command_for(const struct backup_manifest *of, uint64_t at) {
                         has_time ? time : "");
 }
 
-// An heir may have sold the stock of a removed home again, so its backup is not merged.
+// A removed home's successor may have sold its stock again, so its backup is not merged.
 static void warn_of_removed(struct cli *cli, const struct backup_home_peers *self,
                             const struct backup_homes *homes) {
     const struct backup_manifest *of = self->spec.of;
@@ -202,7 +202,7 @@ struct difference {
 // `other` is what the other side has at or after the row's key.
 static void note_row(struct difference *self, const struct store_row *row,
                      const struct store_row *other) {
-    if (!backup_rows_equal(row, other)) {
+    if (!store_rows_equal(row, other)) {
         self->stocks += row->stock;
         backup_key_list_add(&self->rows, row->key, NULL);
     } else if (row->type == LC_COUNTER || row->type == LC_GROW_COUNTER) {

@@ -53,8 +53,8 @@ struct filter {
     struct buf dead_letter;
 };
 
-static enum status bury(struct filter *self, struct command_fact fact, struct store_row *row,
-                        struct err *err) {
+static enum status dead_letter(struct filter *self, struct command_fact fact, struct store_row *row,
+                               struct err *err) {
     struct command_outbox_row message;
     if (command_outbox_record_decode(row->value, false, &message) != STATUS_OK) {
         return err_set(err, STATUS_CORRUPT, "cannot decode a message in the backup");
@@ -89,7 +89,7 @@ static enum status next(struct store_source *source, struct store_row *out, stru
     }
     if (fact.topic == 0 || (fact.topic & COMMAND_TOPIC_DEAD) != 0) { return STATUS_OK; }
     self->messages++;
-    return self->buries_at != 0 ? bury(self, fact, out, err) : STATUS_OK;
+    return self->buries_at != 0 ? dead_letter(self, fact, out, err) : STATUS_OK;
 }
 
 static void rewind_filter(struct store_source *source) {

@@ -276,7 +276,7 @@ static enum status fill(struct restoring *self) {
     return st == STATUS_OK ? give_name(self) : st;
 }
 
-// The floor may make the homes scan each other, although they are equal.
+// Raising the GC threshold can force the homes to resync in full, although they are equal.
 static void await_streaming(struct restoring *self) {
     struct backup_homes named;
     enum status st = backup_home_list(&self->session, self->spec->into, &named, &self->err);

@@ -400,7 +400,8 @@ NODISCARD enum status backup_missing_probe(const struct session *session, uint64
 void backup_missing_add(json_t *cluster, size_t place, const struct err *why);
 // Adds those of another cluster backup's keyspaces that this one does not list at all.
 void backup_missing_add_unknown(json_t *cluster, const json_t *others);
-// Returns a new array of their names, with SHARD_JOBS_KEYSPACE if the ledger checkpoints are missing.
+// Returns a new array of their names, with SHARD_JOBS_KEYSPACE if the ledger checkpoints are
+// missing.
 json_t *backup_missing_names(const json_t *cluster);
 // Appends ", without NAME, NAME" if any is missing, and returns the text.
 const char *backup_missing_text(const json_t *cluster, struct buf *out);

@@ -43,8 +43,7 @@ static enum status walk_sources(struct backup_diff *self, struct store_source *f
         if (st != STATUS_OK || (a.key.size == 0 && b.key.size == 0)) { break; }
         progress_show(&progress, count, 0);
         order = compare_keys(a.key, b.key);
-        if ((backup_rows_equal(&a, &b) || backup_revisions_equal(&a, &b)) &&
-            !is_dropped(self, &a)) {
+        if ((store_rows_equal(&a, &b) || backup_revisions_equal(&a, &b)) && !is_dropped(self, &a)) {
             continue;
         }
         if (!visitor.visit(visitor.ctx, order <= 0 ? &a : &absent, order >= 0 ? &b : &absent)) {

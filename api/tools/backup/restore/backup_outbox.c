@@ -49,8 +49,8 @@ static enum status find_missing(const struct backup_outbox *self, struct backup_
 }
 
 // Counts the pending messages, and appends the topics of all messages to `topics`.
-static enum status survey(struct backup_outbox *self, struct store_source *records,
-                          const json_t *definition, json_t *topics, struct err *err) {
+static enum status scan_messages(struct backup_outbox *self, struct store_source *records,
+                                 const json_t *definition, json_t *topics, struct err *err) {
     const json_t *saved = json_object_get(definition, "topics");
     bool used[COMMAND_TOPICS_MAX] = {0};
     struct store_row row;
@@ -75,7 +75,7 @@ enum status backup_outbox_count(struct backup_outbox *self, struct store_source 
                                 struct err *err) {
     struct backup_consumed consumed;
     enum status st = find_missing(self, &consumed, &records, err);
-    if (st == STATUS_OK) { st = survey(self, records, NULL, NULL, err); }
+    if (st == STATUS_OK) { st = scan_messages(self, records, NULL, NULL, err); }
     consumed.source.close(&consumed.source);
     return st;
 }
@@ -88,7 +88,7 @@ static enum status add_missing(struct backup_outbox *self, struct cli *cli,
     json_t *topics = cli_json_array(used, "topics");
     // Reading twice would lengthen the fence by all the outcomes of another keyspace.
     enum status st =
-        self->foreign ? STATUS_OK : survey(self, missing, staged->definition, topics, err);
+        self->foreign ? STATUS_OK : scan_messages(self, missing, staged->definition, topics, err);
     missing->rewind(missing);
     if (st == STATUS_OK) {
         st = backup_definition_add_topics(self->target, self->foreign ? staged->definition : used,

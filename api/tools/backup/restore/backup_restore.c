@@ -3,7 +3,7 @@
 // the spec. So a restore that broke off is found again, and keeps nothing else: it compares what
 // is there with the source, and writes from the first row that differs.
 //
-// Only the cluster's timestamps tell that a row has ended; this machine's clock may be wrong.
+// Only the cluster's timestamps show that a row has expired; this machine's clock may be wrong.
 #include "api/tools/backup/restore/backup_restore.h"
 
 #include "api/toolkit/base/key.h"
@@ -333,7 +333,7 @@ static enum status step(struct restoring *self) {
     return st;
 }
 
-// Tells whether an answer of the cluster has come from the end of the source's row or later.
+// Returns whether the cluster's time has reached the expiry of the source's row.
 static bool has_ended(const struct restoring *self) {
     return self->row.expires_at != 0 &&
            self->row.expires_at <= lc_session_token(self->session.client);
@@ -356,7 +356,7 @@ static enum status compare(struct restoring *self, bool *out_equal) {
     enum status st = step(self);
     if (st == STATUS_OK) { st = there->next(there, &row, &self->err); }
     while (st == STATUS_OK && self->row.key.size > 0) {
-        if (backup_rows_equal(&row, &self->row)) {
+        if (store_rows_equal(&row, &self->row)) {
             st = there->next(there, &row, &self->err);
         } else {
             st = ask_time(self);
@@ -475,7 +475,7 @@ static enum status add_contents(struct restoring *self) {
     return backup_grants_restore(self->cli, &self->session, spec, &self->err);
 }
 
-// Tells whether the keyspace has its name, though the answer that says so was lost.
+// Returns whether the rename was applied, although its response was lost.
 static bool has_name(struct restoring *self) {
     uint32_t id = 0;
     struct err err;

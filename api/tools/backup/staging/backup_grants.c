@@ -195,31 +195,31 @@ static bool has_grant(const json_t *grants, const json_t *grant) {
 static enum status newest_grants(const struct backup_restore *spec, json_t *out,
                                  struct damage *damage, struct err *err) {
     struct newest own = {.damage = damage};
-    struct newest heir = {.damage = damage};
+    struct newest later = {.damage = damage};
     note_manifests(damage, spec->inventory, spec->of);
     enum status st = find_newest(&own, spec->inventory, spec->of, err);
     const struct backup_manifest *successor = find_successor(spec->inventory, own.backup);
     if (st == STATUS_OK && successor != NULL) {
-        st = find_newest(&heir, spec->inventory, successor, err);
+        st = find_newest(&later, spec->inventory, successor, err);
     }
     if (st == STATUS_OK && !spec->trusts_grants) {
-        st = note_deletion(damage, spec->inventory, heir.at > own.at ? heir.backup : own.backup,
+        st = note_deletion(damage, spec->inventory, later.at > own.at ? later.backup : own.backup,
                            err);
     }
     const json_t *last = json_object_get(own.definition, "grants");
-    if (heir.at <= own.at) {
+    if (later.at <= own.at) {
         (void)json_array_extend(out, (json_t *)last);
     } else {
         const json_t *saved = json_object_get(spec->of->definition, "grants");
-        const json_t *moved = json_object_get(heir.definition, "grants");
+        const json_t *moved = json_object_get(later.definition, "grants");
         for (size_t i = 0; i < json_array_size(moved); i++) {
             json_t *it = json_array_get(moved, i);
             if (has_grant(saved, it) || has_grant(last, it)) { (void)json_array_append(out, it); }
         }
     }
-    if (damage->at <= max_u64(own.at, heir.at)) { damage->at = 0; }
+    if (damage->at <= max_u64(own.at, later.at)) { damage->at = 0; }
     json_decref(own.definition);
-    json_decref(heir.definition);
+    json_decref(later.definition);
     return st;
 }
 
@@ -239,7 +239,8 @@ enum status backup_grants_withhold(const struct session *session, const struct b
     struct backup_rules rules = {.none_removed = true};
     enum status st = STATUS_OK;
     if (json_array_size(grants) == 0) { return st; }
-    // At version 13 a cluster may not know whether it has removed a grant, but then its only rules are those of this run.
+    // At version 13 a cluster may not know whether it has removed a grant, but then its only rules
+    // are those of this run.
     const bool is_new =
         spec->had_no_rules && session->cluster_version < CLUSTER_VERSION_LAPSED_GRANTS;
     if (doubt == NULL && !spec->trusts_grants && !is_new) {

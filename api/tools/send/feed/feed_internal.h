@@ -74,7 +74,8 @@ void feed__lease_stop(struct feed_lease *self);
 // Adds the members to a `resolved` event that feed__check_receiver looks for.
 void feed__add_origin(const struct feed_record *self, json_t *event);
 // Compares a claimed record with the last `resolved` event at its destination. SNAPSHOT_TOO_OLD:
-// the nodes were reset since then, and the feed is now marked. IO: the destination is unreadable, and a reset cannot be ruled out without it.
+// the nodes were reset since then, and the feed is now marked. IO: the destination is unreadable,
+// and a reset cannot be ruled out without it.
 NODISCARD enum status feed__check_receiver(struct feed_record *self, struct sink *sink,
                                            struct err *err);
 

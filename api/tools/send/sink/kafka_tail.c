@@ -62,11 +62,10 @@ static rd_kafka_resp_err_t search(const struct reader *self) {
 
 // The remedy comes first, because a job's problem has a limited size.
 static enum status explain(struct err *err) {
-    err_wrap(
-        err,
-        err->status == STATUS_IO
-            ? "cannot read the Kafka topic to detect a reset of all nodes; allow that, or accept the risk with write_only=true in --kafka-config"
-            : "cannot read the Kafka topic");
+    err_wrap(err, err->status == STATUS_IO
+                      ? "cannot read the Kafka topic to detect a reset of all nodes; "
+                        "allow that, or accept the risk with write_only=true in --kafka-config"
+                      : "cannot read the Kafka topic");
     return err->status;
 }
 

@@ -33,7 +33,7 @@ static void check_sort(size_t memory_size) {
             }
             newest[key].key = slice_make(&(uint8_t){(uint8_t)key}, 1);
             assert_int_equal(rows->next(rows, &row, NULL), STATUS_OK);
-            assert_true(backup_rows_equal(&row, &newest[key]));
+            assert_true(store_rows_equal(&row, &newest[key]));
         }
         assert_int_equal(rows->next(rows, &row, NULL), STATUS_OK);
         assert_int_equal(row.key.size, 0);
