@@ -5,11 +5,11 @@ import json
 import subprocess
 from typing import Any, Iterator
 
-from cluster import LIGHTCONE, LIGHTCONED, ROOT, Cluster, Node, cli, free_ports, wait
+from cluster import LIGHTCONE, ROOT, Cluster, Node, cli, free_ports, wait
 from stubs import pb
 
 BENCH = ROOT / "bazel-bin/tests/bench"
-ROWS = 70000  # more entries than releases up to 0.4 keep for a replica that is away
+ROWS = 70000
 
 
 def start_relay(*words: str) -> subprocess.Popen[bytes]:
@@ -74,7 +74,7 @@ def write_without(leader: Node, follower: Node, value_size: int) -> None:
 def outrun(cluster: Cluster, leader: Node, follower: Node, value_size: int) -> None:
     """Stops the follower, and writes ROWS rows, after which the others have trimmed what the follower needs."""
     for node in cluster.nodes:
-        if node is not follower and node.program == LIGHTCONED:
+        if node is not follower:
             node.stop()
             node.config.write_text(node.config.read_text() + "disk.log_mb: 4\n")
             node.start()
