@@ -12,7 +12,7 @@ void rpc_set_migrating(struct rpc_server *server, bool is_migrating) {
 static bool is_served(const char *path) {
     static const char *const PREFIXES[] = {
         "/grpc.",
-        "/" RPC_DATA_SERVICE "/Hello",
+        "/lightcone.v1.Data/Hello",
         "/lightcone.v1.Admin/ClusterStatus",
         "/lightcone.v1.Admin/ClusterUpgrade",
         "/lightcone.v1.Admin/ClusterUnsafeRecover",

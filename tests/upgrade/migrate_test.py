@@ -238,6 +238,7 @@ class WaitingTest(unittest.TestCase):
         for node in self.nodes:
             wait(lambda: f"node {self.lost};" in lines(node, "node.migration.waiting")[-1]["why"], DEADLINE, "the missing node in the log")
             self.check_refusals(node)
+        self.assertRaisesRegex(grpc.RpcError, "being migrated", self.cluster.clients[0].Range, key=b"a")
         status = json.loads(self.cli("cluster status --format json").stdout)
         self.assertEqual((status["health"], status["cluster_version"]), ("unavailable", 12))
         self.assertRegex(status["findings"][0]["text"], waiting)

@@ -16,8 +16,9 @@ from apart import ROWS, outrun, replica_of, roles
 from cluster import Cluster, Node, cli, free_ports, get, put, wait
 from load import Load
 from log_lines import line, lines
+from secure import SecureCluster
 from stubs import pb, rpc
-from versions import FORMER, LATEST, OLDEST, RELEASES, capped, stop_and_migrate
+from versions import FORMER, LATEST, OLDEST, RELEASES, capped, migrate, stop_and_migrate
 
 NEW = clusters.LIGHTCONED
 REFUSED_TEXT = "version: it needs a newer release"
@@ -164,6 +165,27 @@ class UpgradeTest(RollingCase):
             self.assertEqual(lines(late, "node.joined"), [])
             cli("cluster", "upgrade", "--without", "2", address=first.rpc)
             line(late, "node.ready")
+
+    def test_an_admin_with_a_certificate_ends_the_migration(self):
+        cluster = SecureCluster(3)
+        for node in cluster.nodes:
+            node.program = FORMER[12].daemon()
+        with cluster:
+            first, second, lost = cluster.found().nodes
+            lost_id = next(number for number, node in cluster.node_ids().items() if node is lost)
+            old_cli(first, f"--certs {cluster.root} grant add ann admin")
+            for node in cluster.nodes:
+                self.assertEqual(node.stop(), 0)
+            for node in first, second:
+                migrate(node)
+                node.program = NEW
+                node.start()
+            line(first, "node.migration.waiting")
+            ann, bob = (["--certs", str(cluster.pki.client(name)), "--without", str(lost_id)] for name in ("ann", "bob"))
+            wait(lambda: "grant" in upgrade(first, *bob).stderr, 60, "the refusal of a user without a role")
+            self.assertEqual(version(first), 12)
+            wait(lambda: upgrade(first, *ann).returncode == 0, 60, "the upgrade")
+            line(second, "node.ready")
 
     def test_what_committed_before_the_upgrade_is_known_after_it(self):
         with begin([self.oldest]) as cluster:
