@@ -105,8 +105,9 @@ CLI_PLUMBING = re.compile(r"\b(?:lc_admin\w*|lc_outbox_show|\w+_free_unpacked|(?
 CLI_PACKAGES = ("api/cli/", "api/tools/", "api/toolkit/")
 CLI_PLUMBING_HOMES = ("api/toolkit/session/call.c", "api/toolkit/base/wait.c", "api/toolkit/store/")
 
-# Version 1 is the baseline and gates no feature.
-NUMBERED_VERSION = re.compile(r"\bCLUSTER_VERSION_(?!1\b)\d|(?:_version\s*(?:<=?|>=?)|_(?:has|check)_version\([^,;]+,)\s*(?![01]\b)\d")
+NUMBERED_VERSION = re.compile(r"\bCLUSTER_VERSION_(\d+)|(?:_version\s*(?:<=?|>=?)|_(?:has|check)_version\([^,;]+,)\s*(?![01]\b)(\d+)")
+VERSION_MIN = 13  # CLUSTER_VERSION_MIN: older versions are only read
+OLD_DATA = re.compile(r"(^|[/_])(legacy|migrate)[/_.]")
 VERSIONS_HOME = "dataplane/base/cluster_version.h"
 OLDER = "tests/lint/older.txt"
 
@@ -498,11 +499,14 @@ class Tidy:
     def check_version_gates(self):
         older = self.read(OLDER).split() if self.exists(OLDER) else []
         for path, source in self.sources.items():
-            if not in_any(path, LAYERS) or path in older or path == VERSIONS_HOME or re.search(r"[/_](legacy|migrate)[/_.]", path):
+            if not in_any(path, LAYERS) or path == VERSIONS_HOME or OLD_DATA.search(path):
                 continue
             for match in NUMBERED_VERSION.finditer(source.code):
-                self.report(path, source.line_of(match.start()), "version-gate",
-                            "use a feature name from " + VERSIONS_HOME)
+                line = source.line_of(match.start())
+                if int(match.group(1) or match.group(2)) < VERSION_MIN:
+                    self.report(path, line, "version-gate", "a version below %d belongs in a `legacy` or `migrate` file" % VERSION_MIN)
+                elif path not in older:
+                    self.report(path, line, "version-gate", "use a feature name from " + VERSIONS_HOME)
 
     def check_cycles(self):
         """Packages of one layer may use one another, but not in a circle."""
