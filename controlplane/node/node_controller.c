@@ -54,7 +54,7 @@ static void explain_orders(const struct node_core *core, const struct operations
     }
 }
 
-// The next round sees in the catalog what became of it.
+// The next round reads the outcome from the catalog.
 static void proposed(struct router_call *call, const struct router_result *result) {
     struct node_controller *self = (struct node_controller *)call;
     self->proposing = false;
@@ -122,12 +122,12 @@ static void reconcile(struct node_controller *self, uint64_t now_ns) {
     router_start(self->lane->router, &self->call);
 }
 
-void node_controller_hurry(struct node_controller *self) {
+void node_controller_run_soon(struct node_controller *self) {
     node_task_schedule(self->config.task, self->round_ns + SOON_NS);
 }
 
 void node_controller_on_elected(struct node_controller *self) {
-    if (self->avoids_leading) { node_controller_hurry(self); }
+    if (self->avoids_leading) { node_controller_run_soon(self); }
 }
 
 static void run_round(void *ctx) {

@@ -27,6 +27,6 @@ struct node_controller *node_controller_create(struct node_lane *lane,
                                                const struct node_controller_config *config);
 void node_controller_destroy(struct node_controller *self);
 // Brings the next round forward.
-void node_controller_hurry(struct node_controller *self);
+void node_controller_run_soon(struct node_controller *self);
 // Call it when this node has become the leader of a shard.
 void node_controller_on_elected(struct node_controller *self);

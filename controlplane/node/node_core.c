@@ -127,7 +127,7 @@ static void take_catalog(struct node_core *self) {
     }
     node_catalog_add_peers(self->group);
     node_skew_update_peers(self->clock);
-    node_controller_hurry(self->controller);
+    node_controller_run_soon(self->controller);
     // Others wait to hear that this node has the news; a burst of changes is told once.
     const uint64_t soon = env_now(self->config.env) + CATALOG_NEWS_NS;
     node_task_schedule(&self->tasks[NODE_TASK_UPKEEP], soon);

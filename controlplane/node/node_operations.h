@@ -19,7 +19,7 @@ const struct operations *node_core_operations(struct node_core *self);
 bool node_core_has_heartbeats(const struct node_core *self);
 // Returns "quarantined" or "unconfirmed"; NULL if no fault of that node's clock is known.
 const char *node_core_clock_fault(struct node_core *self, struct node_id node);
-// Takes how much of the fuller disk is free; the default is 100.
+// Sets the free share of the fuller disk; the default is 100.
 void node_core_set_free_percent(struct node_core *self, uint32_t percent);
 // Returns how long a deleted keyspace is kept from now on, as of the latest round.
 uint64_t node_core_left_ms(const struct node_core *self, const struct catalog_keyspace *keyspace);

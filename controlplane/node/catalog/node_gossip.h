@@ -37,7 +37,7 @@ void node_gossip_set_grants_synced(struct node_gossip *self, uint64_t version);
 void node_gossip_restart_wait(struct node_gossip *self);
 // Returns all the peers that have been heard since the start.
 const struct node_heard *node_gossip_heard(const struct node_gossip *self, uint32_t *out_count);
-// Returns the latest result of node_gossip_was_confirmed or of a check that implies it.
+// Like node_gossip_was_confirmed, but only reports earlier checks.
 bool node_gossip_has_noted_confirmation(const struct node_gossip *self);
 
 // The rest is described in node_core.h.

@@ -10,28 +10,28 @@
 #include "controlplane/node/host/node_task.h"
 #include "txn/router/router.h"
 
-// Versions of the cluster that a node writes down, so that its next start goes by them.
+// The cluster versions that a node stores for its next start.
 struct node_versions {
-    uint32_t needed;  // what other nodes, and the program that runs this one, have to speak
+    uint32_t needed;  // peers, and any binary that opens the directory, must support it
     uint32_t known;   // the cluster's, as far as it is known here
 };
 
 struct node_upgrade_node {
     struct node_id id;
     bool left_out;
-    uint32_t spoken;    // the newest version that its program speaks; 0 = it has not answered
-    uint32_t prepared;  // what it has written down that its programs have to speak
+    uint32_t spoken;    // the newest version that it supports; 0 = it has not answered
+    uint32_t prepared;  // the version that it has stored as required
     bool lacks;         // what the step needs
 };
 
-// Raises the cluster's version to the newest that this program speaks: asks all nodes of the
-// catalogue, has them prepare, and proposes the command. A migrating node raises it only to
+// Raises the cluster's version to the newest that this binary supports: asks all nodes of the
+// catalog, has them prepare, and proposes the command. A migrating node raises it only to
 // CLUSTER_VERSION_MIN, and suspends its own attempts for the call.
 struct node_upgrade_call {
-    const uint32_t *without;  // ids of nodes that are gone for good and are not asked
+    const uint32_t *without;  // ids of nodes that are permanently lost, and are not asked
     uint32_t without_count;
     // OK; FAILED_PRECONDITION without a text when nodes lack what `step` needs, see `nodes`; else
-    // the catalogue's answer.
+    // the catalog's answer.
     void (*done)(struct node_upgrade_call *self, enum status status, struct slice text);
     // read-only
     uint32_t version;

@@ -10,8 +10,8 @@ struct node_clock_mark {
     struct hlc_ts stored;
     struct hlc_ts withheld;  // found at boot, and too far ahead to enter the HLC; zero = none
     struct hlc_ts covered;   // what `stored` would be without a withheld mark
-    struct hlc_ts covering;  // likewise, of the write under way
-    uint64_t calls;          // of clients, at the latest check
+    struct hlc_ts covering;  // likewise, of the write in progress
+    uint64_t calls;          // the router's count, at the latest check
 };
 
 struct node_clock {
@@ -24,8 +24,8 @@ struct node_clock {
 
     struct hlc_skew skew;
     enum hlc_skew_state skew_state;  // what was acted upon
-    bool skew_dirty;                 // an answer came since
-    bool gave_away;                  // in this quarantine
+    bool skew_dirty;                 // a measurement has arrived since
+    bool gave_away;                  // its leaderships, in this quarantine
     uint64_t offer_due_ns;           // when leaderships are offered again
     uint32_t next_node;              // the catalog's next node ID, as last seen
     uint64_t joined_ns;              // when this node learned of the newest node

@@ -10,11 +10,11 @@
 #include "controlplane/node/shards/node_lane.h"
 #include "dataplane/replica/replica_members.h"
 
-// A shard whose members are changing, and how far its leader, which is here, is.
+// The progress of a membership change of a shard that this node leads.
 struct node_watch {
     struct shard_id shard;
     struct replica_members_progress progress;
-    uint64_t report_due_ns;  // when the catalogue may be told (again)
+    uint64_t report_due_ns;  // when the next report may go to the catalog
 };
 
 struct node_members_config {

@@ -376,7 +376,7 @@ void node_merges_advance(struct node_merges *self) {
     }
 }
 
-// --- Life ---
+// --- Lifecycle ---
 
 // A changed catalog is taken in first, which opens the replicas that it names and comes back here.
 static void on_timer(void *ctx) {

@@ -45,9 +45,9 @@ static bool keeps_replicas(const struct node_replicas *self, const struct shard_
            shard_recovery_is_pending(at, &(struct shard_recovery){0});
 }
 
-// A committed configuration without this incarnation, not earlier than the one that was to bring
-// it: it has been removed, or its addition was rolled back, and it is permanently gone, whatever
-// became of the messages that would have told it.
+// A committed configuration that lacks this incarnation, and is no older than the one that was to
+// add it, proves that it was removed or that its addition was rolled back. That holds even if the
+// replica never received the news.
 bool node_replicas_is_removed(const struct node_replicas *self, const struct shard_descriptor *at,
                               uint64_t incarnation) {
     const struct shard_replica *mine = shard_descriptor_replica(at, self->lane->self);
@@ -91,7 +91,7 @@ static uint64_t incarnation_here(struct node_replicas *self, const struct shard_
     return here > bounds.removed_incarnation ? here : 0;
 }
 
-// The state machine forgets a shard with its replica, so it is told again whenever one asks for it.
+// The state machine forgets a shard with its replica, so each new replica describes it again.
 void node_replicas_describe(struct node_replicas *self, struct shard_id shard,
                             const struct shard_descriptor *fallback) {
     const struct shard_descriptor *at = catalog_shard(self->config.catalog, shard);
@@ -135,10 +135,9 @@ static bool is_refused(const struct node_replicas *self, struct shard_id shard) 
     return false;
 }
 
-// What cannot be trusted stays closed, and stays on the disk for whoever looks into it; the other
-// shards of the node are none the worse.
-// LIMIT: until the node is replaced. Which incarnation wrote it is not known, so that no later one
-// may take its place.
+// A corrupt replica stays closed, and stays on disk for inspection. Other shards are not affected.
+// LIMIT: this lasts until the node is replaced. The incarnation that wrote the log is unknown, so
+// no later one may take its place.
 static void refuse_replica(struct node_replicas *self, struct shard_id shard) {
     LOG_ERROR("node.replica.refused", LOG_U64("shard", shard.v),
               LOG_STR("why", "cannot read its hard state"),
@@ -204,7 +203,7 @@ static bool remove_if_removed(struct node_replicas *self, const struct shard_des
 }
 
 // The log's tombstone is synced, the removal of the state is not: a crash may have undone it.
-// place_ranged sees to shards with a record of their range.
+// place_ranged handles shards with a record of their range.
 static void remove_leftover(struct node_replicas *self, const struct shard_descriptor *at) {
     if (shard_id_equal(at->id, SHARD_CATALOG) || is_refused(self, at->id) ||
         node_replicas_bounds(self, at->id).removed_incarnation == 0 ||
@@ -262,7 +261,7 @@ static void open_unreported(struct node_replicas *self, struct shard_id id, uint
     node_splits_report(self->lane->splits, false);
 }
 
-// Sees to the shards with a record of their range that are not open. A crash may have undone the
+// Handles the shards with a record of their range that are not open. A crash may have undone the
 // removal of one, which would then hold its keys for ever.
 static void place_ranged(struct node_replicas *self) {
     const struct state_machine *machine = apply_machine(self->lane->apply);

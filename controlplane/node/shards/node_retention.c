@@ -112,7 +112,7 @@ static struct hlc_ts gc_limit(const struct node_retention *self, struct slice st
 
 // --- Proposals ---
 
-// Whatever became of it, the next check sees whether another one is due.
+// After a failure, the next check proposes it again.
 static void on_done(struct replica_proposal *proposal,
                     const struct replica_proposal_result *result) {
     struct node_frontier *self = (struct node_frontier *)proposal;

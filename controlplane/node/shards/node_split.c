@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Splits as a node sees to them: it asks for them, by hand, by size or by load, and reports right
-// halves that the catalog lacks.
+// Requests splits for an operator, by size and by load, and reports right halves that the catalog
+// lacks.
 //
 // Any replica of a right half reports it: that it exists proves its SPLIT committed. A shard splits
 // only when the catalog shows its epoch, so reports come in order, and nothing has to be stored.
@@ -42,13 +42,13 @@ struct node_splits {
     struct node_lane *lane;
     struct node_splits_config config;
     struct timer check_timer;
-    struct node_split_call halving;
-    struct shard_id shard;        // that is being halved
+    struct node_split_call call;
+    struct shard_id shard;        // that is being split
     uint64_t epoch;               // for which its key is chosen
     struct job *search;           // for its quartiles; may be NULL
     struct apply_quartiles keys;  // found by it, while `sample` waits for the next check
     struct heat_search *sample;   // of its requests; may be NULL
-    struct bytes *halved;         // the key; NULL = no call is in progress
+    struct bytes *split_key;      // the key; NULL = no call is in progress
     struct node_id right_leader;  // of a split by load; otherwise 0
     uint32_t round;
     uint64_t backoff_until_ns;
@@ -179,16 +179,16 @@ static void check_later(struct node_splits *self) {
     timer_by(&self->lane->timers, &self->check_timer, now_ns(self) + ms * MS);
 }
 
-static void on_halved(struct node_split_call *call, enum status st,
-                      const struct command_split *answer, struct slice text) {
+static void on_split_done(struct node_split_call *call, enum status st,
+                          const struct command_split *answer, struct slice text) {
     struct node_splits *self = call->owner;
     if (st == STATUS_OK && self->right_leader.v != 0) {
         node_load_split_done(self->lane->load, self->shard, answer->right, self->right_leader);
     }
     if (st == STATUS_OK && self->right_leader.v == 0) { MARK("node.split_by_size"); }
     self->right_leader.v = 0;
-    bytes_unref(self->halved);
-    self->halved = NULL;
+    bytes_unref(self->split_key);
+    self->split_key = NULL;
     if (st == STATUS_OK) {
         timer_by(&self->lane->timers, &self->check_timer, now_ns(self) + REPORT_AGAIN_MS * MS);
     } else if (st != STATUS_STALE_SHARD_MAP) {
@@ -217,13 +217,14 @@ static bool is_too_large(const struct node_splits *self, const struct replica *r
     return size > size_max && replica_may_split(replica, &err) == STATUS_OK;
 }
 
-static void halve(struct node_splits *self, struct bytes *key) {
+static void start_split(struct node_splits *self, struct bytes *key) {
     const uint64_t timeout_ns =
         CALL_MS * MS + node_splits_pause_ns(self) + CALL_ROUND_TRIPS * round_trip_ns(self);
-    self->halved = key;
-    self->halving = (struct node_split_call){
-        bytes_slice(key), self->epoch, .deadline_ns = now_ns(self) + timeout_ns, .done = on_halved};
-    node_splits_start(self, &self->halving);
+    self->split_key = key;
+    self->call =
+        (struct node_split_call){bytes_slice(key), self->epoch,
+                                 .deadline_ns = now_ns(self) + timeout_ns, .done = on_split_done};
+    node_splits_start(self, &self->call);
 }
 
 static void end_search(struct node_splits *self) {
@@ -244,7 +245,7 @@ static void split_by_size(struct node_splits *self) {
     }
     if (replica != NULL && is_too_large(self, replica) &&
         catalog_setting(self->config.catalog, CATALOG_KEY_SPLITS)) {
-        halve(self, bytes_ref(key));
+        start_split(self, bytes_ref(key));
     }
     end_search(self);
 }
@@ -278,7 +279,7 @@ static bool split_off_leases(struct node_splits *self) {
         if (key != NULL && replica_may_split(replica, &err) == STATUS_OK) {
             self->shard = replica_shard(replica);
             self->epoch = replica_descriptor(replica)->epoch;
-            halve(self, key);
+            start_split(self, key);
             return true;
         }
         bytes_unref(key);
@@ -286,7 +287,7 @@ static bool split_off_leases(struct node_splits *self) {
     return false;
 }
 
-// Looks at the shards in use, and at a share of the others: a flush changes their size, too.
+// Checks the shards in use, and a share of the others: a flush changes their size, too.
 static void on_check(void *ctx) {
     struct node_splits *self = ctx;
     const uint32_t count = replica_table_count(self->lane->table);
@@ -297,7 +298,7 @@ static void on_check(void *ctx) {
         split_by_size(self);
         return;
     }
-    if (self->halved != NULL || self->search != NULL || now_ns(self) < self->backoff_until_ns ||
+    if (self->split_key != NULL || self->search != NULL || now_ns(self) < self->backoff_until_ns ||
         catalog_shard_count(self->config.catalog) >= CATALOG_SPLIT_SHARDS_MAX ||
         split_off_leases(self) || !catalog_setting(self->config.catalog, CATALOG_KEY_SPLITS)) {
         return;
@@ -305,7 +306,7 @@ static void on_check(void *ctx) {
     struct bytes *median = node_load_split_key(self->lane->load, &self->shard, &self->right_leader);
     if (median != NULL) {
         self->epoch = catalog_shard(self->config.catalog, self->shard)->epoch;
-        halve(self, median);
+        start_split(self, median);
         return;
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -326,7 +327,7 @@ static void on_check(void *ctx) {
 static void on_reported(struct router_call *call, const struct router_result *result) {
     struct node_splits *self =
         (struct node_splits *)(void *)((char *)call - offsetof(struct node_splits, report));
-    (void)result;  // the catalog itself tells whether it worked
+    (void)result;  // the catalog shows whether it worked
     self->reporting = false;
 }
 
@@ -401,7 +402,7 @@ enum replica_split_outcome node_splits_outcome(const struct node_splits *self,
                : REPLICA_SPLIT_UNKNOWN;
 }
 
-// --- Life ---
+// --- Lifecycle ---
 
 void node_splits_begin_checks(struct node_splits *self) {
     if (!heap_has(&self->check_timer.node)) { check_later(self); }

@@ -8,14 +8,14 @@
 #include "controlplane/node/shards/node_lane.h"
 #include "dataplane/replica/replica_members.h"
 
-// What one node says about its replica of a shard.
+// One node's report on its replica of a shard.
 struct node_replica_status {
     struct node_id node;
     bool present;
     struct replica_frontiers frontiers;
 };
 
-// What the shard's leader says about the members.
+// The leader's report on the members.
 struct node_members_status {
     struct node_id leader;  // 0 = no leader answered
     uint64_t term;

@@ -151,3 +151,36 @@ TEST(test_a_node_without_a_catalog_replica_learns_the_version) {
     assert_null(fleet_replica(fleet, id, SHARD_CATALOG.v));
     assert_int_equal(node_core_cluster_version(fleet->nodes[id].core), CLUSTER_VERSION_MIN);
 }
+
+static struct log_bounds bounds_on(struct fleet *fleet, uint32_t id) {
+    const struct log_store *log = raftlog_store(fleet->nodes[id].log);
+    struct log_bounds bounds;
+    assert_int_equal(log->bounds(log->ctx, (struct shard_id){SHARD}, &bounds), STATUS_OK);
+    return bounds;
+}
+
+// Node 3 restarts at the first version, and fleet_run alone never makes the new one durable.
+TEST(test_a_stored_shard_ignores_its_leader_until_the_version_is_durable) {
+    struct fleet *fleet = *state;
+    fleet_start(fleet, 3);
+    run(fleet, SETTLE_MS);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 7), STATUS_OK);
+    run(fleet, SETTLE_MS);
+    fleet_stop(fleet, 3);
+    fleet_start(fleet, 3);
+    const struct log_bounds before = bounds_on(fleet, 3);
+    assert_true(before.last_index > 0);
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 8), STATUS_OK);
+    fleet_run(fleet, SETTLE_MS);
+    const struct log_bounds after = bounds_on(fleet, 3);
+    assert_true(node_core_is_migrating(fleet->nodes[3].core));
+    assert_null(fleet_replica(fleet, 3, SHARD));
+    assert_int_equal(after.last_index, before.last_index);
+    assert_int_equal(after.trim_index, before.trim_index);
+    assert_int_equal(after.hard_state.term, before.hard_state.term);
+    run(fleet, SETTLE_MS);
+    expect_running(fleet, 3, CLUSTER_VERSION_MIN);
+    assert_true(replica_is_caught_up(fleet_replica(fleet, 3, SHARD)));
+    assert_true(bounds_on(fleet, 3).last_index > before.last_index);
+}
