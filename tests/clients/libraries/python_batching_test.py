@@ -78,7 +78,7 @@ class BatchCase(JobCase):
             released.wait(60)
             return forward()
         results, released = queue.SimpleQueue(), threading.Event()
-        self.enterContext(mock.patch("lightcone.call._PATIENCE", 40))
+        self.enterContext(mock.patch("lightcone.call._ATTEMPT_TIMEOUT", 40))
         self.enterContext(mock.patch("lightcone.throttle.Throttles.calls", 16))
         db.put("a", "1")
         self.proxy.rules["Hello"] = iter([held])
@@ -126,7 +126,7 @@ class SoloTest(BatchCase):
     def test_a_silent_stream_times_out_or_ends_at_close(self):
         db = self.connect()
         self.proxy.rules["Batch"] = iter([self.proxy.freezes])
-        with mock.patch("lightcone.call._PATIENCE", 0.2):
+        with mock.patch("lightcone.call._ATTEMPT_TIMEOUT", 0.2):
             self.assertEqual(db.increment("c"), 1)
         self.proxy.rules["Batch"] = iter([self.proxy.freezes] * 100)
         with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -151,7 +151,7 @@ class SharedTest(SoloTest):
     # Regression: canceling discarded the commit's reply, but kept the node's trailers, which say that what has no reply was not applied.
     def test_a_commit_whose_reply_is_unread_at_close_is_in_doubt(self):
         db, closed, calls = self.connect(), threading.Event(), []
-        self.enterContext(mock.patch("lightcone.call._PATIENCE", 60))
+        self.enterContext(mock.patch("lightcone.call._ATTEMPT_TIMEOUT", 60))
         self.enterContext(mock.patch("lightcone.batch.Batch.on_message", lambda *_: closed.wait(60)))
         self.proxy.rules["Batch"] = iter([self.proxy.passes, self.proxy.passes, self.proxy.overloaded(0)])
         with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -302,7 +302,7 @@ class AsyncioTest(BatchCase):
             async with aio.connect(self.url(self.proxy.address), timeout=120) as db:
                 await db.put("a", "1")
                 self.assertEqual(await asyncio.gather(*(db.get("a") for _ in range(12))), [b"1"] * 12)
-        with mock.patch.multiple("lightcone.batch", _USERS_MAX=4, IDLE=60), mock.patch("lightcone.call._PATIENCE", 60):
+        with mock.patch.multiple("lightcone.batch", _USERS_MAX=4, IDLE=60), mock.patch("lightcone.call._ATTEMPT_TIMEOUT", 60):
             asyncio.run(main())
         self.assertEqual(self.proxy.calls, {"Hello": 1, "Batch": 3})
 
@@ -347,7 +347,7 @@ class AsyncioTest(BatchCase):
                 await asyncio.wait([stuck])
                 self.assertIsNone(await db.get("b"))
         self.proxy.rules["Batch"] = iter([self.proxy.freezes])
-        with mock.patch("lightcone.call._PATIENCE", 200):
+        with mock.patch("lightcone.call._ATTEMPT_TIMEOUT", 200):
             asyncio.run(main())
 
     def test_a_reply_that_arrives_while_the_loop_is_blocked_is_in_time(self):
