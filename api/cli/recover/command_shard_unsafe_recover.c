@@ -200,14 +200,14 @@ static bool has_reported(const struct recovering *self, uint64_t shard, uint64_t
 static bool has_recovered(const struct recovering *self, const struct item *item) {
     const Lightcone__V1__KeyspaceRemains *keyspace = item->plan->keyspace;
     const uint64_t epoch = item->plan->recovery->config_epoch;
-    for (size_t i = 0; keyspace != NULL && i < keyspace->n_ranges; i++) {
+    for (size_t i = 0; i < keyspace->n_ranges; i++) {
         const Lightcone__V1__RangeRemains *range = keyspace->ranges[i];
         if (range->fate == LIGHTCONE__V1__RANGE_FATE__RANGE_FATE_RECOVERED &&
             !has_reported(self, range->shard, epoch)) {
             return false;
         }
     }
-    return keyspace != NULL || has_reported(self, item->shard, epoch);
+    return true;
 }
 
 static enum cli_exit confirm(struct recovering *self) {
@@ -300,7 +300,7 @@ static void add_refused(const struct recovering *self, const struct item *item,
 static void add_plans(const struct recovering *self, struct remains_sum *sum) {
     for (size_t i = 0; i < self->count; i++) {
         const Lightcone__V1__ShardUnsafeRecoverResponse *plan = self->items[i].plan;
-        if (plan != NULL && plan->keyspace != NULL) { remains_sum_add(sum, plan->keyspace); }
+        if (plan != NULL) { remains_sum_add(sum, plan->keyspace); }
     }
 }
 
