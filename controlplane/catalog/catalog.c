@@ -372,9 +372,6 @@ enum status catalog__put_shard(struct catalog *self, const struct shard_descript
         if (self->shard_count == CATALOG_SHARDS_MAX) { return STATUS_RESOURCE_EXHAUSTED; }
         catalog_insert_shard(self, at, descriptor);
     }
-    if (descriptor->map_version > self->shards_version) {
-        self->shards_version = descriptor->map_version;
-    }
     // Not taken when the map learnt something newer from a hint already: routing keeps that.
     (void)shard_map_put(self->map, descriptor);
     shard_map_note_targets(self->map, descriptor);

@@ -91,10 +91,9 @@ struct catalog {
     struct catalog__removals removals;
     struct catalog__access access;
     struct catalog__jobs jobs;
-    struct shard_map *map;    // derived from shards, plus hints
-    uint64_t shards_version;  // of the newest shard
-    bool machine_fed;         // the log is the only source of changes
-    struct hlc_ts applying;   // the timestamp of the log entry being applied, or zero
+    struct shard_map *map;   // derived from shards, plus hints
+    bool machine_fed;        // the log is the only source of changes
+    struct hlc_ts applying;  // the timestamp of the log entry being applied, or zero
 };
 
 // --- Objects into the state (catalog.c) ---------------------------------------------------------

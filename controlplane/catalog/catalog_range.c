@@ -93,10 +93,6 @@ enum status catalog__apply_report_split(struct catalog *self,
     return STATUS_OK;
 }
 
-bool catalog_has_gap(const struct catalog *self) {
-    return self->shards_version > self->version;
-}
-
 // The first shards of a keyspace have consecutive ids in the order of their keys, and keep their
 // first keys.
 struct shard_range catalog_first_range(const struct catalog *self,

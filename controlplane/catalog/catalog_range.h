@@ -20,10 +20,8 @@ void catalog_take_id_encode(struct codec_writer *w);
 void catalog_report_split_encode(struct codec_writer *w, const struct shard_split *split,
                                  uint64_t epoch, struct shard_origin origin);
 
-// Returns whether a delta was lost and a later one taken: some shards are then newer than others.
-bool catalog_has_gap(const struct catalog *self);
 // Returns the range that a shard had when its keyspace was created. The shard must not be split
-// off, and the catalog must have no gap.
+// off.
 struct shard_range catalog_first_range(const struct catalog *self,
                                        const struct shard_descriptor *shard,
                                        uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE]);

@@ -2,7 +2,6 @@
 // The new store looks as if a snapshot of every replica had been interrupted. Even a complete log
 // is not replayed, because its splits and merges involve other logs that may be gone.
 #include "controlplane/catalog/catalog_merge.h"
-#include "controlplane/catalog/catalog_range.h"
 #include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
@@ -46,7 +45,7 @@ static bool may_be_last_copy(struct peers *peers, const struct replica *replica)
     }
     const struct shard_range held = shard_range_of(replica_descriptor(replica));
     const struct shard_descriptor *at = catalog_shard(host->catalog, replica_shard(replica));
-    if (at != NULL && at->epoch == held.epoch && !catalog_has_gap(host->catalog)) {
+    if (at != NULL && at->epoch == held.epoch) {
         return !has_other_quorum(peers, at);  // the same keys, without a search
     }
     for (const struct shard_descriptor *it = catalog_shard_holding(host->catalog, held.start);
@@ -106,10 +105,7 @@ enum status node_data_repair_begin(struct engine *data, struct raftlog *log) {
 
 bool node_data_repair_is_done(struct node_core *core) {
     const struct node_host *host = node_host(core);
-    if (!node_host_is_registered(core) || catalog_has_gap(host->catalog) ||
-        !node_host_is_confirmed_current(core)) {
-        return false;
-    }
+    if (!node_host_is_registered(core) || !node_host_is_confirmed_current(core)) { return false; }
     for (uint32_t i = 0; i < catalog_shard_count(host->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(host->catalog, i);
         const struct replica *replica = replica_table_find(host->table, shard->id);

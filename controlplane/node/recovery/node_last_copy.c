@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "controlplane/catalog/catalog_merge.h"
-#include "controlplane/catalog/catalog_range.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/mutant.h"
@@ -78,7 +77,7 @@ static struct successors successors_of(const struct node_core *core, struct shar
     const struct node_host *host = node_host(core);
     struct node_hearing hearing;
     node_health_hearing(core, &hearing);
-    struct successors out = {.is_unknown = catalog_has_gap(host->catalog)};
+    struct successors out = {0};
     for (const struct shard_descriptor *it = catalog_shard_holding(host->catalog, held.start);
          it != NULL && slice_compare(bytes_slice(it->start), held.end) < 0;
          it = catalog_right_neighbor(host->catalog, it)) {

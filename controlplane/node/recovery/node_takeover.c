@@ -7,7 +7,6 @@
 // The replica serves only after it has applied them, so never in the range that it had before.
 // A shard that has no replica yet first gets one from the donor that its order names.
 #include "controlplane/catalog/catalog_merge.h"
-#include "controlplane/catalog/catalog_range.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/mem.h"
@@ -114,7 +113,7 @@ bool node_core__owes_donation(const struct node_core *self) {
             return true;
         }
     }
-    return catalog_has_gap(host->catalog);  // the order may be in the gap
+    return false;
 }
 
 bool node_core__awaits_remnant(const struct node_core *self, const struct shard_descriptor *at) {
@@ -208,10 +207,8 @@ void node_core__recover_here(struct node_core *self, const struct shard_descript
         return;
     }
     // A right half may have yet to be split off. The order may come with a new cluster version.
-    // A catalog with a gap may lack a cut, whose keys the takeover would erase.
     const bool may_start =
-        catalog_cluster_version(host->catalog) <= node_host_cluster_version(self) &&
-        !catalog_has_gap(host->catalog);
+        catalog_cluster_version(host->catalog) <= node_host_cluster_version(self);
     if (may_start && replica == NULL) { take_donation(self, at, &order); }
     if (may_start && replica != NULL) {
         const enum status st = take_over(self, at, order.epoch);

@@ -33,7 +33,6 @@ struct node_replicas {
     struct node_lane *lane;
     struct node_replicas_config config;
     uint64_t opened_version;   // of the catalog, up to which replicas were opened
-    bool waits_for_catalog;    // a replica was not opened because the catalog has a gap
     bool removal_waits;        // for a flush
     struct shard_id *refused;  // their logs cannot be trusted
     uint32_t refused_count;
@@ -118,11 +117,7 @@ void node_replicas_describe(struct node_replicas *self, struct shard_id shard,
 static bool must_wait(struct node_replicas *self, const struct shard_descriptor *at) {
     if (at->epoch == 1 || apply_is_ranged(self->lane->apply, at->id)) { return false; }
     // All replicas that may hold its keys have to be open first.
-    if (self->opened_version != catalog_version(self->config.catalog) ||
-        catalog_has_gap(self->config.catalog)) {
-        self->waits_for_catalog = self->waits_for_catalog || catalog_has_gap(self->config.catalog);
-        return true;
-    }
+    if (self->opened_version != catalog_version(self->config.catalog)) { return true; }
     if (node_core__awaits_remnant(self->config.core, at)) { return true; }
     return at->split_off && !MUTANT(OPEN_BEFORE_SPLIT) &&
            apply_awaits_split(self->lane->apply, bytes_slice(at->start));
@@ -306,10 +301,8 @@ void node_replicas_place_again(struct node_replicas *self) {
 
 void node_replicas_place(struct node_replicas *self) {
     const uint32_t count = catalog_shard_count(self->config.catalog);
-    // Checks objects above the catalog's version again: a lost delta leaves such objects.
-    const uint64_t seen = self->waits_for_catalog ? 0 : self->opened_version;
+    const uint64_t seen = self->opened_version;
     self->opened_version = catalog_version(self->config.catalog);
-    self->waits_for_catalog = false;
     for (uint32_t i = 0; i < catalog_absorbed_count(self->config.catalog); i++) {
         const struct shard_descriptor *at = catalog_absorbed_at(self->config.catalog, i);
         if (at->map_version > seen) { place_absorbed(self, at); }

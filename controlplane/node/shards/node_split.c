@@ -396,10 +396,8 @@ enum replica_split_outcome node_splits_outcome(const struct node_splits *self,
     }
     // The epoch of a key only grows.
     const struct shard_descriptor *holder = catalog_shard_holding(self->config.catalog, split->key);
-    return holder != NULL && holder->epoch > entry->shard_epoch &&
-                   !catalog_has_gap(self->config.catalog)
-               ? REPLICA_SPLIT_OBSOLETE
-               : REPLICA_SPLIT_UNKNOWN;
+    return holder != NULL && holder->epoch > entry->shard_epoch ? REPLICA_SPLIT_OBSOLETE
+                                                                : REPLICA_SPLIT_UNKNOWN;
 }
 
 // --- Lifecycle ---
