@@ -257,7 +257,7 @@ class TransportTest(JobCase):
         relay, arrived, released, calls = self.relay(), threading.Barrier(5), threading.Event(), []
         relay.rules["Commit"] = itertools.repeat(hold, 4)
         pool = concurrent.futures.ThreadPoolExecutor(4, initializer=sys.setprofile, initargs=[lambda frame, *_: calls.append(frame.f_code)])
-        self.enterContext(mock.patch.multiple("lightcone.call", _PATIENCE=120, _PATIENCE_MAX=240))
+        self.enterContext(mock.patch.multiple("lightcone.call", _ATTEMPT_TIMEOUT=120, _ATTEMPT_TIMEOUT_MAX=240))
         with lightcone.connect(self.url(relay.address), timeout=600) as db, pool:
             def is_quiet():
                 calls.clear()
