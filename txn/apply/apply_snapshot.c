@@ -241,8 +241,7 @@ static struct state_export *port_export_open(void *ctx, struct shard_id id) {
     struct apply__spans spans;
     const struct apply_shard *shard = apply__ranged_shard(self, id, &spans);
     ASSERT(!shard->hollow);
-    struct snapshot_span *effects = &spans.items[APPLY_SPAN_EFFECTS];
-    if (MUTANT(MOVE_FORGETS)) { effects->end = effects->start; }
+    if (MUTANT(MOVE_FORGETS)) { spans.count = APPLY_SPAN_EFFECTS; }
     const struct snapshot_range range = {self->engine, SNAPSHOT_KIND, spans.items, spans.count};
     struct engine_cursor *cursors[APPLY_SPAN_COUNT] = {0};
     apply__span_cursors(self, shard, &spans, cursors);
