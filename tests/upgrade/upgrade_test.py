@@ -147,7 +147,7 @@ class UpgradeTest(RollingCase):
             late.kill()
             for node in first, second:
                 restart(cluster, node, self.last)
-            wait(lambda: upgrade(first, "--without", str(late_id)).returncode == 0, 60, "the upgrade")
+            old_cli(first, f"cluster upgrade --without {late_id}")
             put(first, "some", b"key", b"value")
             stop_and_migrate(cluster, [late])
             self.assertEqual((version(late), get(late, "some", b"key")), (OLDEST, b"value"))
@@ -160,10 +160,12 @@ class UpgradeTest(RollingCase):
             late.start()
             line(late, "transport.peer_unsuitable", reason="TOO_OLD")
             self.assertIn("no cluster version in common", cli("cluster", "init", address=late.rpc, check=False).stderr)
-            restart(cluster, first, self.last)
+            self.assertEqual(first.stop(), 0)
+            first.program = self.last
+            first.start()
             self.assertIn("cluster upgrade --without 2", line(late, "node.join.cluster_too_old", cluster_version=12)["what_to_do"])
             self.assertEqual(lines(late, "node.joined"), [])
-            cli("cluster", "upgrade", "--without", "2", address=first.rpc)
+            old_cli(first, "cluster upgrade --without 2")
             line(late, "node.ready")
 
     def test_an_admin_with_a_certificate_ends_the_migration(self):
