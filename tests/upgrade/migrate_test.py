@@ -242,6 +242,7 @@ class WaitingTest(unittest.TestCase):
         status = json.loads(self.cli("cluster status --format json").stdout)
         self.assertEqual((status["health"], status["cluster_version"]), ("unavailable", 12))
         self.assertRegex(status["findings"][0]["text"], waiting)
+        self.assertRegex(self.cli("node list").stdout, r"(?m)^ +1 +live ")
         self.assertIn("migrat", self.cli("kv get main a --timeout 1000", check=False).stderr)
         self.assertIn(f"--without {self.lost}", self.cli("cluster upgrade", check=False).stderr)
         joiner = Node(self.nodes[0].data.parent, 4, free_ports(2), [self.nodes[0].peer])

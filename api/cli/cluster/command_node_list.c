@@ -6,7 +6,7 @@
 #include "api/toolkit/session/columns.h"
 
 static enum cli_exit run_list(struct cli *cli) {
-    const Lightcone__V1__NodeListResponse *list = ASK(cli, NodeList, NULL, NULL);
+    const Lightcone__V1__NodeListResponse *list = ASK(cli, NodeList, NULL, NULL, .direct = true);
     if (list == NULL) { return cli->failure; }
     struct columns *out = columns_create(cli);
     for (size_t i = 0; i < list->n_nodes; i++) {
@@ -28,4 +28,5 @@ const struct cli_command commands_node_list = {
         "its leaderships to other nodes.",
     .examples = "  lightcone node list\n",
     .run = run_list,
+    .any_cluster_version = true,
 };

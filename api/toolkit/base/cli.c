@@ -251,11 +251,6 @@ struct table_style cli_style(const struct cli *cli) {
     };
 }
 
-void cli_print_table(struct cli *cli, struct table *table) {
-    table_print(table, cli->out, cli_style(cli));
-    table_deinit(table);
-}
-
 void cli_add_field(struct cli *cli, struct buf *line, struct slice bytes, char separator) {
     const bool asked = cli->out_terminal || cli->escapes;
     const bool needed = !asked && bytes.size > 0 &&

@@ -123,8 +123,6 @@ void cli_release_reports(struct cli *cli);
 
 // How tables are to look on out.
 struct table_style cli_style(const struct cli *cli);
-// Prints the table on out, and frees its cells.
-void cli_print_table(struct cli *cli, struct table *table);
 // Prints and drops the value.
 void cli_print_json(struct cli *cli, json_t *value);
 

@@ -37,8 +37,6 @@ void table_cell(struct table *self, const char *format, ...) __attribute__((form
 void table_cell_bytes(struct table *self, struct slice bytes);
 // For text that is already safe on a terminal.
 void table_cell_escaped(struct table *self, struct slice text);
-// Adds a row to a table of two columns: a name, and a value as table_cell formats it.
-#define TABLE_FIELD(self, name, ...) (table_cell(self, "%s", name), table_cell(self, __VA_ARGS__))
 // Titles, then the rows. The last row must be complete.
 void table_print(const struct table *self, FILE *out, struct table_style style);
 // "name  value" lines without titles; the table has two columns.

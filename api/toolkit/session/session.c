@@ -112,7 +112,7 @@ static enum cli_exit check_version(struct cli *cli,
                          arena_format("the cluster is at version %" PRIu32
                                       ", but this command needs version %d",
                                       status->cluster_version, CLUSTER_VERSION_MIN),
-                         "lightcone cluster upgrade");
+                         "lightcone cluster upgrade, once all nodes run release 0.5");
 }
 
 // For a patient session, which has connected without a probe.

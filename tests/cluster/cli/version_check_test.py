@@ -7,8 +7,8 @@ from canned_node import CannedNode
 from cluster import LIGHTCONE
 
 # One command that connects a client, one that calls a node directly, and one that waits for the cluster.
-REFUSED = ["node list", "token list", "job run"]
-ALLOWED = ["cluster status", "cluster upgrade", "cluster unsafe-recover --gone 3"]
+REFUSED = ["keyspace list", "token list", "job run"]
+ALLOWED = ["cluster status", "node list", "cluster upgrade", "cluster unsafe-recover --gone 3"]
 
 
 class MigratingNode(CannedNode):
