@@ -2,6 +2,7 @@
 // Applies each entry to both stores, and compares them.
 #include "tests/unit/txn/apply/absorb_fixture.h"
 
+#include "dataplane/shard/shard_home.h"
 #include "dataplane/shard/shard_range.h"
 #include "txn/apply/apply_absorb.h"
 
@@ -17,12 +18,13 @@ struct fixture eager;
 struct fixture *const stores[] = {&lazy, &eager};
 struct buf message;
 uint64_t last_shard;
+static uint32_t keyspace;
 
 // --- Shards are named by one of their keys, which is a letter ---
 
-static struct slice key_of(char letter) {
+struct slice letter_key(char letter) {
     static uint8_t keys[128][5];
-    keys[(int)letter][3] = 1;
+    shard_keyspace_prefix(keyspace, keys[(int)letter]);
     keys[(int)letter][4] = (uint8_t)letter;
     return slice_make(keys[(int)letter], 5);
 }
@@ -30,8 +32,8 @@ static struct slice key_of(char letter) {
 struct shard_id shard_of(char letter) {
     for (struct shard_id id = {last_shard};; id.v--) {
         const struct shard_range range = apply_range(lazy.apply, id);
-        if (range.epoch != 0 && slice_compare(range.start, key_of(letter)) <= 0 &&
-            slice_compare(key_of(letter), range.end) < 0) {
+        if (range.epoch != 0 && slice_compare(range.start, letter_key(letter)) <= 0 &&
+            slice_compare(letter_key(letter), range.end) < 0) {
             return id;
         }
     }
@@ -77,8 +79,8 @@ enum status split(char at) {
     const struct shard_id id = shard_of(at);
     const struct log_entry entry = next_entry(id, SLICE_EMPTY);
     const struct state_split order = {&entry,
-                                      &(struct shard_split){{++last_shard}, .key = key_of(at)}, 10,
-                                      .base = SLICE_LITERAL("base")};
+                                      &(struct shard_split){{++last_shard}, .key = letter_key(at)},
+                                      10, .base = SLICE_LITERAL("base")};
     struct apply_result result;
     for (int i = 0; i < 2; i++) {
         stores[i]->machine->split(stores[i]->apply, id, &order, &result);
@@ -119,7 +121,7 @@ struct apply_result commit(uint64_t txn, const struct op *ops) {
 
 // Prepares a put of the first anchor.
 void prepare(uint64_t txn, uint64_t attempt, const char *letters) {
-    const struct slice anchors[] = {key_of(letters[0]), key_of(letters[1])};
+    const struct slice anchors[] = {letter_key(letters[0]), letter_key(letters[1])};
     const char key[] = {letters[0], 0};
     struct codec_writer w = codec_rewrite(&message);
     command_prepare_encode(
@@ -185,7 +187,11 @@ void pass_hours(char at, uint64_t hours) {
 void open_store(struct fixture *self, struct engine *engine) {
     fixture_open(self, engine);
     apply_set_epoch(self->apply, (struct shard_id){FIRST}, 1);
-    apply_set_range(self->apply, (struct shard_id){FIRST}, KEY(""), END);
+    uint8_t bounds[2][SHARD_KEYSPACE_PREFIX_SIZE];
+    shard_keyspace_prefix(keyspace, bounds[0]);
+    shard_keyspace_prefix(keyspace + 1, bounds[1]);
+    apply_set_range(self->apply, (struct shard_id){FIRST}, slice_make(bounds[0], sizeof(bounds[0])),
+                    slice_make(bounds[1], sizeof(bounds[1])));
 }
 
 void restart(void) {
@@ -227,14 +233,24 @@ enum status outcome_of(char at, uint64_t txn) {
 }
 
 // The shards are [, m), [m, z) and [z, ).
-int setup(void **state) {
-    (void)state;
+static int setup_in(uint32_t id) {
+    keyspace = id;
     for (int i = 0; i < 2; i++) {
         open_store(stores[i], sim_engine_create(&(struct sim_engine_options){0}));
     }
     buf_init(&message, 16 << 20);
     last_shard = FIRST;
     return split('z') != STATUS_OK || split('m') != STATUS_OK;
+}
+
+int setup(void **state) {
+    (void)state;
+    return setup_in(1);
+}
+
+int setup_home(void **state) {
+    (void)state;
+    return setup_in((uint32_t)SHARD_HOME_TAG << 24 | SHARD_HOME_NUMBERS);
 }
 
 int teardown(void **state) {

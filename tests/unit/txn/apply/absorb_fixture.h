@@ -22,6 +22,7 @@ extern struct fixture *const stores[2];
 extern struct buf message;
 extern uint64_t last_shard;
 
+struct slice letter_key(char letter);
 struct shard_id shard_of(char letter);
 void expect_equal_stores(struct shard_id id);
 struct apply_result submit(char at, struct slice payload);
@@ -46,4 +47,6 @@ void send_snapshot(char at);
 enum command_txn_state state_of(char at, uint64_t txn);
 enum status outcome_of(char at, uint64_t txn);
 int setup(void **state);
+// The shards belong to a home. `commit` and `prepare` do not write to it.
+int setup_home(void **state);
 int teardown(void **state);

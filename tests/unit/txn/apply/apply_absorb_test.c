@@ -122,6 +122,18 @@ static void test_an_expired_commit_hides_nothing(void **state) {
     assert_int_equal(outcome_of('a', 1), STATUS_CANCELLED);
 }
 
+static void test_the_outcomes_of_a_home_outlast_a_jump_and_a_merge(void **state) {
+    (void)state;
+    const struct command_mutation put = {COMMAND_PUT, .key = letter_key('x')};
+    struct codec_writer w = codec_rewrite(&message);
+    command_commit_encode(
+        &w, &(struct command_commit){fixture_id(1), .mutation_count = 1, .mutations = &put});
+    assert_int_equal(submit('x', buf_slice(&message)).status, STATUS_OK);
+    pass_hours('x', 100);
+    merge('m');
+    assert_int_equal(outcome_of('x', 1), STATUS_OK);
+}
+
 static void test_a_forgotten_record_stays_forgotten(void **state) {
     (void)state;
     commit_part(1, 1, "xz");
@@ -445,6 +457,8 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_cede_waits_while_the_journal_is_large, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_the_outcomes_of_a_home_outlast_a_jump_and_a_merge,
+                                        setup_home, teardown),
     };
     const struct CMUnitTest legacy[] = {
         cmocka_unit_test_setup_teardown(test_a_commit_hides_a_later_rejection_for_good, setup,
