@@ -221,5 +221,5 @@ grpc_call *lc__link_route(struct lc_link *self, enum lc_route route, grpc_comple
 
 // Returns whether TLS or the greeting keeps the client from one of the links, and then sets err to
 // the address and the cause. The status is UNAUTHENTICATED if TLS fails at all of them, and
-// NOT_SUPPORTED if all are too old and the client has not seen a newer node. Else it is UNAVAILABLE.
+// NOT_SUPPORTED if all are too old and the client has no epoch. Otherwise it is UNAVAILABLE.
 bool lc__links_refusal(struct lc_link *const *links, uint32_t count, struct err *err);
