@@ -206,10 +206,10 @@ class BackupTest(unittest.TestCase):
         second, manifest = folder / "000002.rows", folder / "MANIFEST"
         whole, text = second.read_bytes(), manifest.read_bytes()
         for path, content, message in ((second, whole[:5000] + bytes([whole[5000] ^ 1]) + whole[5001:], "000002.rows is damaged"),
-                                    (second, whole[:-1], "is truncated"), (second, b"", "does not match the manifest"),
-                                    (second, (folder / "000001.rows").read_bytes(), "does not match the manifest"),
-                                    (manifest, text.replace(b'"rows": 2000', b'"rows": 1999'), "manifest is damaged"),
-                                    (manifest, text[:100], "manifest is damaged")):
+                                       (second, whole[:-1], "is truncated"), (second, b"", "does not match the manifest"),
+                                       (second, (folder / "000001.rows").read_bytes(), "does not match the manifest"),
+                                       (manifest, text.replace(b'"rows": 2000', b'"rows": 1999'), "manifest is damaged"),
+                                       (manifest, text[:100], "manifest is damaged")):
             path.write_bytes(content)
             self.refused(message, "backup", "verify", self.dir)
             self.refused(message, "backup", "restore", self.dir, "--into", self.name, "--replace", "--resume")
