@@ -221,7 +221,7 @@ static bool catalog_has_leader(void) {
 // The cluster stops during a cross-shard commit, with one node behind the others. Faults begin at
 // once, or with the catalog's first leader, whose first entries include the new version.
 TEST(test_a_migration_survives_crashes_and_partitions) {
-    const uint32_t versions[] = {CLUSTER_VERSION_10, CLUSTER_VERSION_11, CLUSTER_VERSION_12};
+    const uint32_t versions[] = {10, 11, 12};
     uint32_t committed = 0;
     for (uint32_t seed = 0; seed < SEEDS; seed++) {
         struct prng prng;
@@ -266,7 +266,7 @@ static void expect_wait_for(uint32_t absent) {
 
 TEST(test_a_migration_waits_for_every_node) {
     for (uint32_t late = FOUNDERS; late <= NODES; late++) {
-        create_old_cluster(CLUSTER_VERSION_12);
+        create_old_cluster(12);
         stop_and_migrate_directories();
         start_all_but(late);
         expect_wait_for(late);
@@ -277,7 +277,7 @@ TEST(test_a_migration_waits_for_every_node) {
 
 TEST(test_a_node_that_was_left_out_migrates_when_it_returns) {
     for (uint32_t lost = FOUNDERS; lost <= NODES; lost++) {
-        create_old_cluster(CLUSTER_VERSION_12);
+        create_old_cluster(12);
         stop_and_migrate_directories();
         start_all_but(lost);
         expect_wait_for(lost);
