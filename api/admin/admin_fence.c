@@ -122,8 +122,8 @@ static bool is_from_old_cli(const struct catalog *catalog, uint32_t target, uint
 static enum status take_request(struct admin_call *call, struct fence_config *out,
                                 struct err *err) {
     // By FenceAction.
-    static const enum fence_goal goals[] = {FENCE_LOOK, FENCE_RAISE, FENCE_LIFT,
-                                            FENCE_LIFT, FENCE_FLOOR, FENCE_DECIDE};
+    static const enum fence_goal goals[] = {FENCE_LOOK, FENCE_RAISE,         FENCE_LIFT,
+                                            FENCE_LIFT, FENCE_START_HISTORY, FENCE_DECIDE};
     const Lightcone__V1__KeyspaceFenceRequest *request = (const void *)call->request;
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     if ((size_t)request->action >= sizeof(goals) / sizeof(goals[0])) {
@@ -137,7 +137,7 @@ static enum status take_request(struct admin_call *call, struct fence_config *ou
             "an active-active keyspace cannot be restored in place, because its other homes "
             "keep accepting writes; `backup restore --replace` swaps in a new one");
     }
-    if (out->goal == FENCE_LOOK || out->goal == FENCE_FLOOR) { return STATUS_OK; }
+    if (out->goal == FENCE_LOOK || out->goal == FENCE_START_HISTORY) { return STATUS_OK; }
     if (is_from_old_cli(catalog, out->keyspace, request->restore)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "this CLI is too old to restore this keyspace: delete the staging "

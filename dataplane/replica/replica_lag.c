@@ -6,16 +6,17 @@
 // once. Only rounds in which the peer was backlogged count. The others merely reflect the writes,
 // so a peer with a high latency would drive the limit down in a spiral.
 //
-// A peer that would need a limit below the floor is not awaited at all: the writers would pay, and
-// it would still fall behind. A limit hides the demand that the floor is based on, so it is lifted
-// once a minute. The peer loses less in those three rounds than it has gained since the last time.
+// A peer that would need a limit below the minimum rate is not awaited at all: the writers would
+// pay, and it would still fall behind. A limit hides the demand that the minimum is based on, so it
+// is lifted once a minute. The peer loses less in those three rounds than it has gained since the
+// last time.
 #include "dataplane/replica/replica_lag.h"
 
 #include "dataplane/base/minmax.h"
 
 enum {
-    MARGIN_PARTS = 5,  // 1/N of the peer's rate goes to reducing its lag
-    FLOOR_PARTS = 4,   // writers keep 1/N of their unthrottled rate
+    MARGIN_PARTS = 5,    // 1/N of the peer's rate goes to reducing its lag
+    MIN_RATE_PARTS = 4,  // writers keep 1/N of their unthrottled rate
     DECAY_PARTS = 8,
     LOSING_ROUNDS = 3,
     RELEASE_ROUNDS = 3,
@@ -49,8 +50,8 @@ bool replica_lag_update(struct replica_lag_shard *shard, struct replica_lag_peer
                         struct replica_lag_sample sample) {
     if (sample.is_backlogged) { add_sample(peer, sample.rate); }
     const uint64_t wanted = without_part(peer->rate, MARGIN_PARTS);
-    const uint64_t floor = shard->free_rate / FLOOR_PARTS + 1;
-    const bool is_too_slow = sample.is_backlogged && wanted < floor;
+    const uint64_t min_rate = shard->free_rate / MIN_RATE_PARTS + 1;
+    const bool is_too_slow = sample.is_backlogged && wanted < min_rate;
     const bool is_losing = sample.is_backlogged && shard->write_rate > wanted;
     peer->too_slow_rounds = is_too_slow ? peer->too_slow_rounds + 1 : 0;
     peer->too_slow_total = sample.is_backlogged ? peer->too_slow_total + is_too_slow : 0;
@@ -61,7 +62,7 @@ bool replica_lag_update(struct replica_lag_shard *shard, struct replica_lag_peer
         peer->losing_rounds = 0;
     }
     peer->is_awaited |= peer->losing_rounds >= LOSING_ROUNDS && !is_too_slow;
-    const uint64_t limit = max_u64(wanted, floor);
+    const uint64_t limit = max_u64(wanted, min_rate);
     if (!peer->is_awaited || (shard->limit != 0 && shard->limit <= limit)) { return false; }
     shard->limit = limit;
     return true;

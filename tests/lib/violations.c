@@ -81,9 +81,9 @@ static const char *progress_violation(const struct crdt_progress *self) {
     }
     for (uint32_t i = 0; i < self->count; i++) {
         const struct crdt_span *span = &self->spans[i];
-        struct crdt_vector excess = span->floor;
+        struct crdt_vector excess = span->baseline;
         crdt_vector_drop_known(&excess, &span->vector);
-        if (crdt_vector_homes(&excess) != 0) { return "a floor is above its vector"; }
+        if (crdt_vector_homes(&excess) != 0) { return "a baseline is above its vector"; }
         if (i > 0 && crdt_vector_equal(&span[-1].vector, &span->vector)) {
             return "adjacent spans have the same vector";
         }

@@ -20,8 +20,8 @@ MUTANTS = """
     OWN_WRITES_ONLY LAST_NEWS_ONLY NEWS_CIRCULATES UNCHANGED_SKIPPED PROGRESS_UNCHECKED
     COALESCED_NEWS_LOST COALESCED_LAST_VECTOR GAP_IGNORED HORIZON_IGNORED
     SCAN_RAISES_ALL SCAN_SKIPS_LOCAL SCAN_SKIPS_RETAINED SCAN_SKIPS_LOCAL_RETAINED
-    RESUME_FROM_BEST_SPAN FLOOR_IGNORED FLOOR_NEVER_SCANS REMOVED_HOME_AWAITED
-    RETRY_AT_OTHER_HOME HOME_NUMBER_REUSED LARGE_JOIN_REFUSED PAGE_SPANS_FLOOR
+    RESUME_FROM_BEST_SPAN BASELINE_IGNORED BASELINE_NEVER_SCANS REMOVED_HOME_AWAITED
+    RETRY_AT_OTHER_HOME HOME_NUMBER_REUSED LARGE_JOIN_REFUSED PAGE_SPANS_BASELINE
 """.split()
 KINDS = ("put", "set", "counter", "stock")
 MUTANT_SEEDS = 2000
@@ -202,8 +202,8 @@ class World:
         result = "idle"
         while (start := home.position(source.number)) < source.clock:
             page = source.page(home, start, source.clock)
-            if page and home.is_below_floor(page):
-                return "idle" if self.mutant == "FLOOR_NEVER_SCANS" else "scan"
+            if page and home.is_below_baseline(page):
+                return "idle" if self.mutant == "BASELINE_NEVER_SCANS" else "scan"
             if page and not home.plan_stream([page]):
                 page = source.page(home, start, min(c.ts for c in source.history if c.ts > start))
             plan = home.plan_stream([page]) if page else None
@@ -214,7 +214,7 @@ class World:
         return result
 
     def heal(self, links: list[tuple[Home, Home]]) -> None:
-        """Scans run in lockstep, which is the worst case for floors."""
+        """Scans run in lockstep, which is the worst case for baselines."""
         for _ in range(HEAL_ROUNDS):
             passes = [[self.follow(*link) for link in links] for _ in self.homes]
             if all(result == "idle" for results in passes for result in results):

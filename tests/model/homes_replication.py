@@ -15,7 +15,7 @@ class Progress:
     """Each key is a span."""
 
     vectors: tuple[Vector, ...] = (ZERO,) * len(KEYS)
-    floors: tuple[Vector, ...] = (ZERO,) * len(KEYS)
+    baselines: tuple[Vector, ...] = (ZERO,) * len(KEYS)
 
 
 @dataclass(frozen=True)
@@ -84,7 +84,7 @@ class Home:
 
     def progress_at(self, ts: int) -> Progress:
         stored = next((c.progress for c in reversed(self.history) if c.ts <= ts), Progress())
-        return Progress(tuple(assign(v, self.number, ts) for v in stored.vectors), stored.floors)
+        return Progress(tuple(assign(v, self.number, ts) for v in stored.vectors), stored.baselines)
 
     def news_in(self, key: int, row: Row) -> Vector:
         return row.news if self.mutant == "NEWS_CIRCULATES" else beyond(row.news, self.vector(key))
@@ -93,9 +93,9 @@ class Home:
         """Returns None if the history is gone."""
         if start < self.horizon and self.mutant != "HORIZON_IGNORED":
             return None
-        if self.mutant != "PAGE_SPANS_FLOOR":
-            floors = self.progress_at(start + 1).floors
-            rises = (c.ts for c in self.history if c.ts > start and c.progress.floors != floors)
+        if self.mutant != "PAGE_SPANS_BASELINE":
+            baselines = self.progress_at(start + 1).baselines
+            rises = (c.ts for c in self.history if c.ts > start and c.progress.baselines != baselines)
             end = min(end, next(rises, COMPLETE) - 1)
         progress = self.progress_at(end)
         rows: dict[int, Row] = {}
@@ -116,9 +116,9 @@ class Home:
         rows = {key: Row(state, ZERO, progress.vectors[key]) for key, state in states.items()}
         return Page(self.number, 0, self.clock, rows, progress)
 
-    def is_below_floor(self, page: Page) -> bool:
-        below = any(any(beyond(page.progress.floors[key], self.vector(key))) for key in KEYS)
-        return below and self.mutant != "FLOOR_IGNORED"
+    def is_below_baseline(self, page: Page) -> bool:
+        below = any(any(beyond(page.progress.baselines[key], self.vector(key))) for key in KEYS)
+        return below and self.mutant != "BASELINE_IGNORED"
 
     def raised(self, page: Page, keys: range) -> tuple[Vector, ...]:
         return tuple(
@@ -131,7 +131,7 @@ class Home:
         plan: Join | None = None
         position = self.position(pages[0].source)
         for page in pages:
-            if self.is_below_floor(page) or (page.start > position and self.mutant != "GAP_IGNORED"):
+            if self.is_below_baseline(page) or (page.start > position and self.mutant != "GAP_IGNORED"):
                 break
             if page.end <= position:
                 continue
@@ -145,7 +145,7 @@ class Home:
                 break
             if self.mutant == "COALESCED_LAST_VECTOR":
                 rows = {k: Row(r.state, r.news, page.progress.vectors[k]) for k, r in rows.items()}
-            plan = Join(self.progress, Progress(self.raised(page, KEYS), self.progress.floors), rows)
+            plan = Join(self.progress, Progress(self.raised(page, KEYS), self.progress.baselines), rows)
             position = page.end
         return plan
 
@@ -159,8 +159,8 @@ class Home:
                     rows[key] = row
         old = self.progress
         vectors = self.raised(snapshot, KEYS if self.mutant == "SCAN_RAISES_ALL" else keys)
-        floors = tuple(upper(old.floors[k], beyond(vectors[k], old.vectors[k])) for k in KEYS)
-        return Join(old, Progress(vectors, floors), rows)
+        baselines = tuple(upper(old.baselines[k], beyond(vectors[k], old.vectors[k])) for k in KEYS)
+        return Join(old, Progress(vectors, baselines), rows)
 
     def joined(self, key: int, row: Row) -> Row:
         state = join(self.states[key], self.vector(key), row.state, row.vector, self.mutant)

@@ -198,7 +198,7 @@ static void check_call(struct etcd_history *self, const struct etcd_history_call
         IS(call->request, range_request) ? (const void *)call->request : NULL;
     const bool writes = reports_write(call->response);
     int64_t snapshot = etcd_history_revision(call->response) - writes;
-    assert_true(snapshot >= call->floor || (range != NULL && range->serializable));
+    assert_true(snapshot >= call->seen_revision || (range != NULL && range->serializable));
     if (range != NULL && range->revision != 0) { snapshot = range->revision; }
     struct replay replay = state_at(self, snapshot);
     run(&replay, call);
@@ -224,7 +224,7 @@ static void check_unclaimed(struct etcd_history *self, uint32_t position) {
     // Several deletions may fit. The latest is the likeliest.
     for (uint32_t i = self->call_count; i-- > 0;) {
         struct etcd_history_call *call = &self->calls[i];
-        if (!call->is_in_doubt || call->floor >= before.revision) { continue; }
+        if (!call->is_in_doubt || call->seen_revision >= before.revision) { continue; }
         replay = before;
         run(&replay, call);
         if (!explain(self, &replay)) { continue; }

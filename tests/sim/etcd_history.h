@@ -15,7 +15,7 @@ enum { ETCD_HISTORY_MAX = 20000 };
 struct etcd_history_call {
     const ProtobufCMessage *request;
     const ProtobufCMessage *response;  // NULL after an error
-    int64_t floor;                     // the highest revision that anyone had seen at its start
+    int64_t seen_revision;             // the highest revision that anyone had seen at its start
     bool is_in_doubt;
 };
 

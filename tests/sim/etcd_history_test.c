@@ -79,7 +79,7 @@ static void *random_range(bool stands_alone) {
     range.limit = below(4);
     range.serializable = stands_alone && below(5) == 0;
     if (stands_alone && below(4) == 0) {
-        range.revision = run->history.calls[below(run->history.call_count)].floor;
+        range.revision = run->history.calls[below(run->history.call_count)].seen_revision;
     }
     return keep_message(&range.base);
 }
@@ -145,7 +145,7 @@ static void begin_call(struct client *self) {
                             .lease = run->recent_leases[below(RECENT_LEASES)]};
     assert_true(history->call_count < ETCD_HISTORY_MAX - 1);
     self->call = &history->calls[history->call_count++];
-    self->call->floor = run->revision;
+    self->call->seen_revision = run->revision;
     struct etcd_history_lease *lease = &history->leases[self->lease];
     if (self->lease == 0) {
         self->lease = ++history->lease_count;

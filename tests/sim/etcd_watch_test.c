@@ -345,7 +345,7 @@ TEST(test_a_restore_ends_watches_as_compacted) {
 TEST(test_collected_history_is_compacted) {
     struct client *client = open_client(2);
     const int64_t start = write_keys("a");
-    (void)run_fence(FENCE_FLOOR, (struct command_restore){0});
+    (void)run_fence(FENCE_START_HISTORY, (struct command_restore){0});
     (void)write_keys("a");
     const struct seen *seen = watch(client, "az", start, 0);
     AWAIT(seen->compact_revision > start)

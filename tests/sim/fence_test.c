@@ -504,15 +504,15 @@ TEST(test_a_recovered_staging_keyspace_only_aborts) {
     lift(new_run());
 }
 
-// --- Floor and seal
+// --- History start and seal
 
-TEST(test_the_floor_ends_history) {
+TEST(test_the_history_start_ends_older_reads) {
     const struct hlc_ts last = put(CLIENT, SLICE_EMPTY, 2).timestamp;
     assert_int_equal(retain(COMMAND_RETAIN_PIN, last), STATUS_OK);
-    assert_int_equal(run_job(FENCE_FLOOR, CLIENT, 0), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(run_job(FENCE_START_HISTORY, CLIENT, 0), STATUS_FAILED_PRECONDITION);
     assert_int_equal(read_at(last).value, 2);
     assert_int_equal(retain(COMMAND_RETAIN_UNPIN, HLC_ZERO), STATUS_OK);
-    assert_int_equal(run_job(FENCE_FLOOR, CLIENT, 0), STATUS_OK);
+    assert_int_equal(run_job(FENCE_START_HISTORY, CLIENT, 0), STATUS_OK);
     fleet_run(fleet, 1000);
     assert_int_equal(read_at(last).status, STATUS_SNAPSHOT_TOO_OLD);
     assert_int_equal(read_all((struct command_snapshot){COMMAND_SESSION, .at_least = last}).value,

@@ -72,7 +72,7 @@ static bool count_pages(enum peer_message_type type, struct slice body) {
 
 // Regression: each page of a scan became an empty page in every stream from the scanning home. On
 // slow links, those streams lost their history, which caused more scans.
-TEST(test_a_stream_skips_floors_that_its_receiver_has_reached) {
+TEST(test_a_stream_skips_baselines_that_its_receiver_has_reached) {
     enum { KEYS = 600 };
     create(2, 1, tiny);
     fleet_run(fleet, 2 * EXPIRE_MS);
@@ -390,15 +390,15 @@ TEST(test_a_removal_passes_a_scan) {
     cut[A][C] = true;
     erase(A, 0, 1);
     fleet_run(fleet, 2 * EXPIRE_MS);
-    const uint64_t waits = mark_count("homes.below_floor");
+    const uint64_t waits = mark_count("homes.below_baseline");
     const uint64_t scans = mark_count("homes.scan");
     cut[A][B] = false;
     await_sum(C, 1);
-    assert_true(mark_count("homes.below_floor") > waits);
+    assert_true(mark_count("homes.below_baseline") > waits);
     assert_int_equal(mark_count("homes.scan"), scans + 2);
 }
 
-// Each scan raises a floor, which must not make the other homes scan again.
+// Each scan raises a baseline, which must not make the other homes scan again.
 TEST(test_five_homes_scan_each_other_at_most_once) {
     enum { HOMES = 5, KEYS = 40 };
     create(HOMES, 1, tiny);

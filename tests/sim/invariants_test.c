@@ -49,7 +49,7 @@ TEST(test_damaged_homes_are_detected) {
     DETECTS(homes_violation(&homes), receiver.join.page_count, 2);
     DETECTS(homes_violation(&homes), receiver.phase, HOMES_READY);
     DETECTS(homes_violation(&homes), receiver.progress.count, 1);
-    DETECTS(homes_violation(&homes), spans[0].floor.of[1].v, 2);
+    DETECTS(homes_violation(&homes), spans[0].baseline.of[1].v, 2);
     DETECTS(homes_violation(&homes), spans[1].vector.of[1].v, 1);
     DETECTS(homes_violation(&homes), sender.window_size, 1);
 }

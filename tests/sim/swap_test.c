@@ -161,15 +161,15 @@ TEST(test_the_old_keyspace_is_sealed_before_the_rename) {
     assert_int_equal(fleet_put(fleet, 2, NEW_KEY, 3), STATUS_OK);
 }
 
-TEST(test_the_new_keyspace_begins_at_its_floor) {
+TEST(test_the_new_keyspace_begins_at_its_history_start) {
     const struct hlc_ts filled = hlc_from_wall(fleet_true_time_us(fleet));
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
     fleet_run(fleet, 1000);
     const struct shard_id shard =
         shard_map_find(catalog_shard_map(node_core_catalog(core())), NEW_KEY)->id;
-    const struct hlc_ts floor = apply_gc(node_core_apply(core()), shard);
-    assert_true(hlc_before(filled, floor));
-    assert_int_equal(apply_fence(node_core_apply(core()), shard)->created.v, floor.v);
+    const struct hlc_ts history_start = apply_gc(node_core_apply(core()), shard);
+    assert_true(hlc_before(filled, history_start));
+    assert_int_equal(apply_fence(node_core_apply(core()), shard)->created.v, history_start.v);
 }
 
 TEST(test_a_silent_shard_is_reported) {
@@ -205,7 +205,7 @@ static void pin_new_keyspace(void) {
     retain(NEW_KEY, (struct command_retain){COMMAND_RETAIN_PIN, HLC_ZERO, 1, .ttl_us = HOUR_US});
 }
 
-TEST(test_a_failed_floor_unseals_the_old_keyspace) {
+TEST(test_a_failed_history_start_unseals_the_old_keyspace) {
     pin_new_keyspace();
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_FAILED_PRECONDITION);
     assert_false(swap.stays_sealed);
@@ -351,7 +351,7 @@ static void rename_old_keyspace(void) {
 
 // Regression: the swap succeeded, but the old keyspace stayed writable and kept the grants.
 TEST(test_a_concurrent_rename_fails_the_swap) {
-    assert_int_equal(run_until(NODE_SWAP_FLOOR), STATUS_OK);
+    assert_int_equal(run_until(NODE_SWAP_START_HISTORY), STATUS_OK);
     rename_old_keyspace();
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_FAILED_PRECONDITION);
     assert_int_equal(fleet_put(fleet, 2, OLD_KEY, 3), STATUS_OK);

@@ -187,7 +187,7 @@ static enum status fill(struct paging *self) {
 // A merge and a split leave the journal of these keys with some earlier shard.
 static bool must_restart(const struct paging *self) {
     return self->pass == COMMAND_PASS_JOURNAL &&
-           hlc_before(command_export_floor(self->request), self->shard->held.journal.moved);
+           hlc_before(command_export_min_snapshot(self->request), self->shard->held.journal.moved);
 }
 
 static enum status restart(struct paging *self) {

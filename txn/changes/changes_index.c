@@ -25,7 +25,7 @@ enum {
 
 // Returns the timestamp up to which no watch needs entries. The rows of a restored keyspace lie
 // below its first GC threshold.
-static struct hlc_ts floor_of(const struct changes *self, struct shard_id id) {
+static struct hlc_ts index_start_of(const struct changes *self, struct shard_id id) {
     const struct hlc_ts gc = apply_gc(self->config.apply, id);
     return hlc_equal(apply_fence(self->config.apply, id)->created, gc) ? HLC_ZERO : gc;
 }
@@ -89,8 +89,10 @@ bool changes__index_use(struct changes_shard *shard) {
 bool changes__index_covers(const struct changes_shard *shard, struct command_place after,
                            bool writes, bool expiries) {
     const struct apply_coverage coverage = apply_coverage(shard->changes->config.apply, shard->id);
-    const struct hlc_ts floor = floor_of(shard->changes, shard->id);
-    if (changes__precedes(after, floor)) { after = (struct command_place){.ts = floor}; }
+    const struct hlc_ts index_start = index_start_of(shard->changes, shard->id);
+    if (changes__precedes(after, index_start)) {
+        after = (struct command_place){.ts = index_start};
+    }
     const bool has_writes =
         coverage.watched.v != 0 && !changes__precedes(after, coverage.writes_after);
     const bool has_expiries = !changes__precedes(after, coverage.expiries_after) &&
@@ -193,7 +195,7 @@ bool changes__index_backfill(struct changes_shard *shard, struct hlc_ts after) {
         .scan = {.task = {.job.run = backfill_run,
                           .finish = backfill_finish,
                           .destroy = backfill_destroy},
-                 .first = {max_u64(after.v - slack, floor_of(self, shard->id).v) + 1},
+                 .first = {max_u64(after.v - slack, index_start_of(self, shard->id).v) + 1},
                  .writes = true,
                  .expiries = true,
                  .add = backfill_add},
@@ -210,11 +212,11 @@ bool changes__index_backfill(struct changes_shard *shard, struct hlc_ts after) {
 
 // --- Trims ---
 
-// The entries of an indexed shard stay if they lie above its floor.
+// The entries of an indexed shard stay if they lie above the start of its index.
 struct kept {
     struct bytes *start;
     struct bytes *end;
-    struct hlc_ts floor;
+    struct hlc_ts index_start;
     uint64_t keyspace;
 };
 
@@ -235,17 +237,17 @@ static bool is_kept(const struct trim *self, struct command_place place) {
     ARRAY_LOWER_BOUND(at, self->count,
                       slice_compare(bytes_slice(self->shards[at].end), place.key) <= 0);
     return at < self->count && slice_compare(bytes_slice(self->shards[at].start), place.key) <= 0 &&
-           hlc_before(self->shards[at].floor, place.ts);
+           hlc_before(self->shards[at].index_start, place.ts);
 }
 
 // Returns the last bucket of a keyspace that is worth reading. Later entries of shards that have
-// lost their index wait until the others' floors pass them.
+// lost their index wait until the others' start timestamps pass them.
 static uint32_t last_bucket(const struct trim *self, uint32_t keyspace) {
     struct hlc_ts highest = HLC_ZERO;
     bool indexed = false;
     for (uint32_t i = 0; i < self->count; i++) {
         if (self->shards[i].keyspace != keyspace) { continue; }
-        highest = hlc_larger(highest, self->shards[i].floor);
+        highest = hlc_larger(highest, self->shards[i].index_start);
         indexed = true;
     }
     return apply_index_bucket(indexed ? highest : HLC_MAX);
@@ -332,24 +334,24 @@ static bool tend_shard(struct changes *self, struct shard_id id, struct trim *tr
     struct apply_coverage coverage = apply_coverage(config->apply, id);
     struct changes_shard *shard;
     HASH_FIND(hh, self->shards, &id, sizeof(id), shard);
-    const struct hlc_ts floor =
-        shard != NULL && shard->backfill != NULL ? HLC_ZERO : floor_of(self, id);
+    const struct hlc_ts index_start =
+        shard != NULL && shard->backfill != NULL ? HLC_ZERO : index_start_of(self, id);
     const struct hlc_ts left =
         hlc_add_us(coverage.watched, config->limits.upkeep_us * 2 * WATCHED_PERIODS);
     if (shard == NULL &&
-        (!is_bounded(range) || hlc_before(left, floor) ||
+        (!is_bounded(range) || hlc_before(left, index_start) ||
          hlc_before(hlc_add_us(left, IDLE_HORIZONS * config->limits.horizon_us), now))) {
         MARK("changes.index_ended");
         return apply_set_coverage(config->apply, id, (struct apply_coverage){0});
     }
     raise_ceiling(self, id, now, &coverage);
-    coverage.writes_after = hlc_larger(coverage.writes_after, floor);
+    coverage.writes_after = hlc_larger(coverage.writes_after, index_start);
     const struct hlc_ts bound = apply_expiry_bound(config->apply, id);
-    coverage.expiries_after = hlc_larger(coverage.expiries_after, hlc_smaller(floor, bound));
+    coverage.expiries_after = hlc_larger(coverage.expiries_after, hlc_smaller(index_start, bound));
     ARRAY_RESERVE(trim->shards, trim->count, trim->capacity, 4);
-    trim->shards[trim->count++] =
-        (struct kept){bytes_copy(range.start), bytes_copy(range.end), floor, coverage.keyspace};
-    trim->hash += hash64(range.end, hash64(range.start, floor.v));
+    trim->shards[trim->count++] = (struct kept){bytes_copy(range.start), bytes_copy(range.end),
+                                                index_start, coverage.keyspace};
+    trim->hash += hash64(range.end, hash64(range.start, index_start.v));
     return apply_set_coverage(config->apply, id, coverage);
 }
 

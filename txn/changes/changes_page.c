@@ -41,7 +41,8 @@ static enum status read_row(const struct changes_page *page, struct mvcc_reader 
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
 }
 
-// Below a floor, only the rows that exist at the floor are changes. Compactions drop the rest.
+// Below a restored keyspace's history start (`page->floor`), only the rows that exist there are
+// changes. Compactions drop the rest.
 static enum status add_change(struct changes_page *page, struct mvcc_reader *store,
                               struct command_place place) {
     struct command_row row;

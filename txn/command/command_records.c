@@ -168,8 +168,9 @@ enum status command_export_place_decode(struct slice encoded, struct command_exp
 }
 
 void command_export_encode(struct codec_writer *w, const struct command_export *self) {
-    command__snapshot_encode(w, &(struct command_snapshot){.consistency = COMMAND_STRONG,
-                                                           .at_least = command_export_floor(self)});
+    command__snapshot_encode(
+        w, &(struct command_snapshot){.consistency = COMMAND_STRONG,
+                                      .at_least = command_export_min_snapshot(self)});
     codec_put_varint(w, self->at.v);
     codec_put_varint(w, self->after.v);
     codec_put_varint(w, self->outcomes_after.v);
@@ -187,7 +188,7 @@ enum status command_export_decode(struct slice encoded, struct command_export *o
     if (command_export_place_decode(get_rest(&r), &out->place) != STATUS_OK ||
         snapshot.consistency != COMMAND_STRONG || snapshot.at.v != 0 || out->at.v == 0 ||
         hlc_before(out->at, out->after) ||
-        !hlc_equal(snapshot.at_least, command_export_floor(out))) {
+        !hlc_equal(snapshot.at_least, command_export_min_snapshot(out))) {
         codec_fail(&r);
     }
     return codec_finish(&r);

@@ -88,7 +88,7 @@ struct command_export {
     struct command_export_place place;
 };
 // Returns the timestamp up to which every page of the pass has seen all merges.
-static inline struct hlc_ts command_export_floor(const struct command_export *self) {
+static inline struct hlc_ts command_export_min_snapshot(const struct command_export *self) {
     return hlc_larger(self->at, self->place.restarted);
 }
 void command_export_encode(struct codec_writer *w, const struct command_export *self);

@@ -176,14 +176,14 @@ uint32_t crdt_writers(struct slice meta, uint32_t own);
 
 // --- Replication progress ---
 // How much of the other homes' history a home has, by key range.
-// Invariants: the spans cover all user keys in order; neighbors have different vectors; a floor is
-//             at most its vector.
+// Invariants: the spans cover all user keys in order; neighbors have different vectors; a baseline
+//             is at most its vector.
 // Ownership:  a progress owns a copy of its encoding, which its spans point into.
 
 struct crdt_span {
     struct slice end;  // a user key, exclusive; empty for the last span
     struct crdt_vector vector;
-    struct crdt_vector floor;  // the home's history may lack writes up to these timestamps
+    struct crdt_vector baseline;  // the home's history may lack writes up to these timestamps
 };
 
 struct crdt_progress {
@@ -203,12 +203,12 @@ bool crdt_progress_is_uniform(struct slice encoded);
 const struct crdt_vector *crdt_progress_at(const struct crdt_progress *self, struct slice user_key);
 // Returns what all spans have reached.
 struct crdt_vector crdt_progress_min(const struct crdt_progress *self);
-// Returns a bit for each home for which `self` is below the sender's floor in some span.
-uint32_t crdt_progress_below_floor(const struct crdt_progress *self,
-                                   const struct crdt_progress *sender);
-// Returns whether any floor of `self` is above the earlier one's.
-bool crdt_progress_floor_rose(const struct crdt_progress *self,
-                              const struct crdt_progress *earlier);
+// Returns a bit for each home for which `self` is below the sender's baseline in some span.
+uint32_t crdt_progress_below_baseline(const struct crdt_progress *self,
+                                      const struct crdt_progress *sender);
+// Returns whether any baseline of `self` is above the earlier one's.
+bool crdt_progress_baseline_rose(const struct crdt_progress *self,
+                                 const struct crdt_progress *earlier);
 
 // Records the join of a streamed page.
 void crdt_progress_advance(struct crdt_progress *self, const struct crdt_progress *sender);

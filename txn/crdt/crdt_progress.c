@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Encoding, for each span: slice end | vector | floor.
+// Encoding, for each span: slice end | vector | baseline.
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard.h"
@@ -30,7 +30,7 @@ enum status crdt_progress_load(struct crdt_progress *self, struct slice encoded,
         struct crdt_span *span = &next.spans[next.count++];
         span->end = codec_get_slice(&r, SHARD_USER_KEY_SIZE_MAX);
         crdt_vector_decode(&r, &span->vector);
-        crdt_vector_decode(&r, &span->floor);
+        crdt_vector_decode(&r, &span->baseline);
         span->vector.of[home] = at;
         if (!shard_before_end(start, span->end)) { codec_fail(&r); }
         start = span->end;
@@ -66,29 +66,30 @@ struct crdt_vector crdt_progress_min(const struct crdt_progress *self) {
     return min;
 }
 
-// Returns the homes for which a floor of `self` is above the other's floor, or else its vector.
-static uint32_t floors_above(const struct crdt_progress *self, const struct crdt_progress *other,
-                             bool of_floor) {
+// Returns the homes for which a baseline of `self` is above the other's baseline, or else its
+// vector.
+static uint32_t baselines_above(const struct crdt_progress *self, const struct crdt_progress *other,
+                                bool of_baseline) {
     uint32_t homes = 0;
     struct slice key = SLICE_EMPTY;
     do {
         struct crdt_span span = *span_at(self, key);
         const struct crdt_span *limit = span_at(other, key);
-        crdt_vector_drop_known(&span.floor, of_floor ? &limit->floor : &limit->vector);
-        homes |= crdt_vector_homes(&span.floor);
+        crdt_vector_drop_known(&span.baseline, of_baseline ? &limit->baseline : &limit->vector);
+        homes |= crdt_vector_homes(&span.baseline);
         key = nearer_end(span.end, limit->end);
     } while (key.size > 0);
     return homes;
 }
 
-uint32_t crdt_progress_below_floor(const struct crdt_progress *self,
-                                   const struct crdt_progress *sender) {
-    return floors_above(sender, self, false);
+uint32_t crdt_progress_below_baseline(const struct crdt_progress *self,
+                                      const struct crdt_progress *sender) {
+    return baselines_above(sender, self, false);
 }
 
-bool crdt_progress_floor_rose(const struct crdt_progress *self,
-                              const struct crdt_progress *earlier) {
-    return floors_above(self, earlier, true) != 0;
+bool crdt_progress_baseline_rose(const struct crdt_progress *self,
+                                 const struct crdt_progress *earlier) {
+    return baselines_above(self, earlier, true) != 0;
 }
 
 // --- Updates ---
@@ -111,7 +112,7 @@ static struct crdt_span updated_span(const struct crdt_progress *self, const str
         span.end = nearer_end(span.end, nearer_end(gained.end, update->end));
         crdt_vector_drop_known(&gained.vector, &span.vector);
         crdt_vector_raise(&span.vector, &gained.vector);
-        if (update->is_scan) { crdt_vector_raise(&span.floor, &gained.vector); }
+        if (update->is_scan) { crdt_vector_raise(&span.baseline, &gained.vector); }
     }
     span.vector.of[self->home] = HLC_ZERO;
     return span;
@@ -120,7 +121,7 @@ static struct crdt_span updated_span(const struct crdt_progress *self, const str
 static void put_span(struct codec_writer *w, const struct crdt_span *span) {
     codec_put_slice(w, span->end);
     crdt_vector_encode(w, &span->vector);
-    crdt_vector_encode(w, &span->floor);
+    crdt_vector_encode(w, &span->baseline);
 }
 
 static void apply_update(struct crdt_progress *self, const struct update *update) {
@@ -131,7 +132,7 @@ static void apply_update(struct crdt_progress *self, const struct update *update
     while (span.end.size > 0) {
         struct crdt_span next = updated_span(self, update, span.end);
         if (crdt_vector_equal(&next.vector, &span.vector)) {
-            crdt_vector_raise(&next.floor, &span.floor);  // a higher floor is always safe
+            crdt_vector_raise(&next.baseline, &span.baseline);  // a higher baseline is always safe
         } else {
             put_span(&w, &span);
         }

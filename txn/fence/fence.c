@@ -99,7 +99,7 @@ enum round {
     ROUND_LIFT_REST,
     ROUND_LIFT_FIRST,
     ROUND_CLOCKS,
-    ROUND_FLOOR,
+    ROUND_START_HISTORY,
     ROUND_BROADCAST,
     ROUND_ALERT,
     ROUND_HOLD,
@@ -113,7 +113,7 @@ static const struct {
     [FENCE_RAISE] = {ROUND_INSPECT, ROUND_FREEZE_ALL},
     [FENCE_DECIDE] = {ROUND_INSPECT, ROUND_DECIDE},
     [FENCE_LIFT] = {ROUND_INSPECT, ROUND_LIFT_FIRST},
-    [FENCE_FLOOR] = {ROUND_CLOCKS, ROUND_FLOOR},
+    [FENCE_START_HISTORY] = {ROUND_CLOCKS, ROUND_START_HISTORY},
     [FENCE_BROADCAST] = {ROUND_BROADCAST, ROUND_BROADCAST},
     [FENCE_ALERT] = {ROUND_ALERT, ROUND_ALERT},
     [FENCE_HOLD] = {ROUND_HOLD, ROUND_HOLD},
@@ -185,8 +185,8 @@ static void extend_first_part(struct fence_job *self, struct slice end) {
     self->parts[1].start = bytes_ref(first->end);
 }
 
-static void encode_floor(const struct fence_job *self, struct codec_writer *w) {
-    struct command_retain order = {COMMAND_RETAIN_FRONTIER, .at = self->result.floor};
+static void encode_history_start(const struct fence_job *self, struct codec_writer *w) {
+    struct command_retain order = {COMMAND_RETAIN_FRONTIER, .at = self->result.history_start};
     if (self->config.overrides_followers) {
         memcpy(order.owner, SHARD_FOLLOW_PIN_OWNER, sizeof(SHARD_FOLLOW_PIN_OWNER));
     }
@@ -201,8 +201,8 @@ static void encode_order(const struct fence_job *self, struct codec_writer *w) {
         command_retain_encode(w, &(struct command_retain){.action = COMMAND_RETAIN_LOOK});
         return;
     case ROUND_CLOCKS:
-    case ROUND_FLOOR:
-        encode_floor(self, w);
+    case ROUND_START_HISTORY:
+        encode_history_start(self, w);
         return;
     case ROUND_ALERT:
         command_retain_encode(w, &self->config.alert);
@@ -247,7 +247,7 @@ static void begin_round(struct fence_job *self, enum round round) {
         const uint64_t count = self->result.first.restore.run >> RUN_RANDOM_BITS;
         restore->run = (count + 1) << RUN_RANDOM_BITS | self->config.random;
     }
-    if (round == ROUND_FLOOR) { self->result.floor = self->result.latest; }
+    if (round == ROUND_START_HISTORY) { self->result.history_start = self->result.latest; }
     self->round = round;
     self->result.raised = false;
     if (round != ROUND_DECIDE) { self->result.open = false; }
@@ -297,13 +297,13 @@ static void check_obstacles(struct fence_job *self, const struct command_held *h
         config->goal == FENCE_ALERT || config->goal == FENCE_HOLD) {
         return;
     }
-    const bool floors = config->goal == FENCE_FLOOR;
-    if (held->fence.raised && (floors || holder != config->order.restore.id)) {
+    const bool starts_history = config->goal == FENCE_START_HISTORY;
+    if (held->fence.raised && (starts_history || holder != config->order.restore.id)) {
         (void)err_set(err, STATUS_FAILED_PRECONDITION,
                       "the keyspace is fenced by restore %" PRIu32
                       ": resume or abort that restore first",
                       holder);
-    } else if (floors) {
+    } else if (starts_history) {
         check_pins(self, held);
     } else if (holder > config->order.restore.id) {
         (void)err_set(err, STATUS_FAILED_PRECONDITION,
@@ -324,7 +324,9 @@ static void take_space(struct part *part, const struct command_space *space) {
     if (self->round == ROUND_INSPECT) { summary_add(&self->summary, &space->held.fence); }
     if (self->round == ROUND_DECIDE) { extend_first_part(self, space->end); }
     check_obstacles(self, &space->held);
-    if (hlc_before(space->held.gc, self->result.floor)) { return; }  // not closed yet: ask again
+    if (hlc_before(space->held.gc, self->result.history_start)) {
+        return;
+    }  // not closed yet: ask again
     const bool done =
         is_for_first_shard(self->round) || reaches(space->end, bytes_slice(part->end));
     bytes_unref(part->next);

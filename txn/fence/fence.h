@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// fence.h - fences, reopens or floors a whole keyspace, in rounds of parallel calls to its shards.
+// fence.h - changes the fence, seal or history start of all shards of a keyspace, in rounds.
 // Invariants: a round reaches every key, also while shards split. A job keeps no durable state:
 //             after any failure it can be run again.
 // Ownership:  the caller owns the job; router and map are borrowed.
@@ -15,7 +15,7 @@ enum fence_goal {
     FENCE_RAISE,
     FENCE_DECIDE,
     FENCE_LIFT,
-    FENCE_FLOOR,
+    FENCE_START_HISTORY,
     FENCE_BROADCAST,  // sends `order` as it is, and skips the shards that do not answer
     FENCE_ALERT,      // sends `alert` to the first shard
     FENCE_HOLD,       // sends `hold` to all shards
@@ -29,7 +29,7 @@ struct fence_config {
     // RAISE takes its restore and note, and begins a new run for run 0.
     // DECIDE and LIFT also take the decision.
     struct command_fence_order order;
-    // FLOOR releases the pins of `backup follow` instead of failing.
+    // START_HISTORY releases the pins of `backup follow` instead of failing.
     bool overrides_followers;
     struct command_retain alert;
     struct command_retain hold;
@@ -45,9 +45,9 @@ struct fence_result {
     struct command_fence first;      // of the first shard
     bool raised;                     // on any shard
     bool open;                       // any shard is not fenced
-    bool followed;                   // FLOOR has overridden the pin of a `backup follow`
+    bool followed;                   // START_HISTORY has overridden a `backup follow` pin
     uint32_t skipped;                // shards
-    struct hlc_ts floor;             // that FLOOR has set
+    struct hlc_ts history_start;     // that START_HISTORY has set
     struct hlc_ts latest;            // of the job's log entries
     struct hlc_ts missed;            // the latest check that any shard has missed
     struct command_backups backups;  // that a swap copies; none unless the first shard answered

@@ -37,15 +37,16 @@ struct gateway_tick {
     bool is_floor;
 };
 
-// Takes a floor. It is at most half the retention period old, and not before the end of a restore.
+// Takes a floor: the keyspace's current watermark, below which a call that begins now must not be
+// ordered. It is at most half the retention period old, and not before the end of a restore.
 void gateway_floor(struct gateway *self, struct gateway_tick *tick);
 // Raises the watermark to `timestamp`, retrying until the deadline. It always asks the first shard,
 // so check gateway_mark first. The resulting watermark is also a floor.
 void gateway_publish(struct gateway *self, struct gateway_tick *tick, struct hlc_ts timestamp);
 // Ends the wait without calling `done`. Does nothing if the tick is not waiting.
 void gateway_tick_cancel(struct gateway_tick *tick);
-// Returns the highest watermark that this gateway has seen, or zero. It is published, but is no
-// floor.
+// Returns the highest watermark that this gateway has seen, or zero. It may be too old for a new
+// read, which needs gateway_floor.
 struct hlc_ts gateway_mark(const struct gateway *self, uint32_t keyspace);
 
 static inline bool gateway_tick_is_waiting(const struct gateway_tick *tick) {

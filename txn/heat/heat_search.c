@@ -139,17 +139,17 @@ static struct costs costs_at(const struct heat_search *self, const struct bytes 
     return costs;
 }
 
-// Returns the shortest key above `floor` that divides the samples as `key` does.
-static struct bytes *shorten(const struct heat_search *self, struct slice floor,
+// Returns the shortest key above `lower` that divides the samples as `key` does.
+static struct bytes *shorten(const struct heat_search *self, struct slice lower,
                              const struct bytes *key) {
     for (uint32_t i = 0; i < 2 * self->count; i++) {
         const struct span *sample = &self->samples[i / 2];
         const struct slice other = bytes_slice(i % 2 == 0 ? sample->low : sample->high);
-        if (slice_compare(other, bytes_slice(key)) < 0 && slice_compare(other, floor) > 0) {
-            floor = other;
+        if (slice_compare(other, bytes_slice(key)) < 0 && slice_compare(other, lower) > 0) {
+            lower = other;
         }
     }
-    return bytes_copy(shard_separator(floor, bytes_slice(key)));
+    return bytes_copy(shard_separator(lower, bytes_slice(key)));
 }
 
 // Each sample between a key and the middle counts as one get against it.

@@ -280,7 +280,7 @@ struct homes_link {
     uint32_t timeouts;     // in a row
     uint64_t active_ns;    // when a page last came, or was joined at least in part
     uint64_t advanced_ns;  // when a page last added to the progress
-    uint64_t blocked_ns;   // since when the first page has waited for its floor; 0 = it does not
+    uint64_t blocked_ns;   // since when the first page has waited for its baseline; 0 = it does not
     uint64_t subscribe_ns;
 };
 

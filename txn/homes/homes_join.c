@@ -53,7 +53,7 @@ static bool is_usable(struct homes_receiver *self, const struct homes_queued *qu
         join->link->state = HOMES_LINK_LOST;
         return false;
     }
-    const uint32_t missing = crdt_progress_below_floor(&join->progress, &queued->progress);
+    const uint32_t missing = crdt_progress_below_baseline(&join->progress, &queued->progress);
     if (missing != 0 && join->page_count == 0) { homes__link_block(self, join->link, missing); }
     return missing == 0;
 }

@@ -35,7 +35,8 @@ void homes__link_pop(struct homes_receiver *self, struct homes_link *link) {
     ASSERT(page->number == link->joined);
     link->active_ns = homes__now(self->homes);
     if (hlc_before(page->after, page->at)) { link->advanced_ns = link->active_ns; }
-    // A link may wait for another that waits for this scan. Scanning too would raise more floors.
+    // A link may wait for another that waits for this scan. Scanning too would raise more
+    // baselines.
     for (uint32_t home = 0; page->scan && home < SHARD_HOME_NUMBERS; home++) {
         self->links[home].blocked_ns = 0;
     }
@@ -51,7 +52,7 @@ void homes__link_pop(struct homes_receiver *self, struct homes_link *link) {
 
 void homes__link_block(struct homes_receiver *self, struct homes_link *link, uint32_t homes) {
     const uint64_t now_ns = homes__now(self->homes);
-    MARK("homes.below_floor");
+    MARK("homes.below_baseline");
     if (link->blocked_ns == 0) { link->blocked_ns = now_ns; }
     for (uint32_t home = 0; home < SHARD_HOME_NUMBERS; home++) {
         const uint64_t since_ns = max_u64(link->blocked_ns, self->links[home].advanced_ns);

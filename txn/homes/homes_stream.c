@@ -45,14 +45,14 @@ static void send_page(struct homes_sender *self, struct hlc_ts at) {
                        &self->stream.page);
 }
 
-// A page ends before a floor rises: the receiver may need exactly that much of this home's history
-// to reach the floor of another. But every page of a scan raises a floor, so the stream skips
-// those that the receiver has reached. Otherwise its backlog could outlast its pin.
-static bool stops_at_floor(const struct homes_sender *self) {
+// A page ends before a baseline rises: the receiver may need exactly that much of this home's
+// history to reach the baseline of another. But every page of a scan raises a baseline, so the
+// stream skips those that the receiver has reached. Otherwise its backlog could outlast its pin.
+static bool stops_at_baseline(const struct homes_sender *self) {
     const struct crdt_progress *next = &self->stream.group_progress;
-    if (!crdt_progress_floor_rose(next, &self->progress)) { return false; }
+    if (!crdt_progress_baseline_rose(next, &self->progress)) { return false; }
     for (uint32_t i = 0; i < next->count; i++) {
-        struct crdt_vector missing = next->spans[i].floor;
+        struct crdt_vector missing = next->spans[i].baseline;
         crdt_vector_drop_known(&missing, &self->request.vector);
         if (crdt_vector_homes(&missing) != 0) { return true; }
     }
@@ -65,7 +65,7 @@ static void close_group(struct homes_sender *self) {
     const bool overflows =
         stream->page.count + stream->group.count > self->homes->config.limits.page_keys ||
         stream->page.size + stream->group.size > HOMES_PAGE_SIZE;
-    if ((overflows && stream->page.count > 0) || (has_progress && stops_at_floor(self))) {
+    if ((overflows && stream->page.count > 0) || (has_progress && stops_at_baseline(self))) {
         send_page(self, (struct hlc_ts){stream->group_ts.v - 1});
     }
     for (const struct homes_change *it = stream->group.changes; it != NULL; it = it->hh.next) {

@@ -22,7 +22,7 @@ struct lock_escrow_share lock_escrow_share_of(const struct command_merge *merge)
 }
 
 void lock_escrow_init(struct lock_escrow *self) {
-    *self = (struct lock_escrow){.floor = INT64_MIN, .ceiling = INT64_MAX};
+    *self = (struct lock_escrow){.lower_bound = INT64_MIN, .upper_bound = INT64_MAX};
 }
 
 void lock_escrow_add(struct lock_escrow *self, const struct lock_escrow_share *share,
@@ -34,8 +34,8 @@ void lock_escrow_add(struct lock_escrow *self, const struct lock_escrow_share *s
     self->up += up;
     if (!may_follow || MUTANT(MERGE_BREAKS_PREPARED)) { return; }
     // A bound applies only to numbers that include the merge's own amount.
-    if (share->min - up > self->floor) { self->floor = share->min - up; }
-    if (share->max - down < self->ceiling) { self->ceiling = share->max - down; }
+    if (share->min - up > self->lower_bound) { self->lower_bound = share->min - up; }
+    if (share->max - down < self->upper_bound) { self->upper_bound = share->max - down; }
 }
 
 static enum lock_escrow_verdict decide_counter(const struct lock_escrow *self,
@@ -49,7 +49,7 @@ static enum lock_escrow_verdict decide_counter(const struct lock_escrow *self,
     if (high < own.min || low > own.max) { return LOCK_ESCROW_FAILS; }
     if (low < own.min || high > own.max) { return LOCK_ESCROW_DEPENDS; }
     const bool breaks_another =
-        (own.amount < 0 && low < self->floor) || (own.amount > 0 && high > self->ceiling);
+        (own.amount < 0 && low < self->lower_bound) || (own.amount > 0 && high > self->upper_bound);
     return breaks_another ? LOCK_ESCROW_DEPENDS : LOCK_ESCROW_SUCCEEDS;
 }
 

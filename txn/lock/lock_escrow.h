@@ -20,11 +20,11 @@ struct lock_escrow_share lock_escrow_share_of(const struct command_merge *merge)
 
 // The other merges of one key, each of which may or may not take effect. Callers only read it.
 struct lock_escrow {
-    uint32_t types;      // a bit for each
-    __int128_t down;     // the sum of the negative amounts
-    __int128_t up;       // and of the positive ones
-    __int128_t floor;    // their bounds hold while the lowest possible number is at least this
-    __int128_t ceiling;  // and the highest at most this
+    uint32_t types;          // a bit for each
+    __int128_t down;         // the sum of the negative amounts
+    __int128_t up;           // and of the positive ones
+    __int128_t lower_bound;  // their bounds hold while the lowest possible number is at least this
+    __int128_t upper_bound;  // and the highest at most this
 };
 
 enum lock_escrow_verdict {

@@ -24,7 +24,7 @@ NODISCARD enum status dev_relay_stop(const struct dev_cluster *cluster, struct e
 
 // --- The known regions, and the latency between them.
 // Invariants: a delay is the same in both directions, 0 within a region, and never less than the
-//             time of light, which nodes take as a floor.
+//             time of light, which nodes take as a lower bound.
 // Thread:     any.
 // See:        docs/how-to/use-the-cli.md; tests/unit/api/toolkit/dev_cluster_test.c
 

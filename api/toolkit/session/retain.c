@@ -153,7 +153,7 @@ enum status retain_fence(const struct session *session,
     }
 }
 
-enum status retain_floor(const struct session *session, struct err *err) {
+enum status retain_start_history(const struct session *session, struct err *err) {
     ARENA_SCOPE;
     Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
     Lightcone__V1__KeyspaceFenceResponse *response = NULL;

@@ -62,7 +62,7 @@ NODISCARD enum status retain_fence(const struct session *session,
                                    Lightcone__V1__KeyspaceFenceResponse **out, struct err *err);
 // Makes every time up to now an error in the session's keyspace. FAILED_PRECONDITION: a pin or a
 // fence is in the way.
-NODISCARD enum status retain_floor(const struct session *session, struct err *err);
+NODISCARD enum status retain_start_history(const struct session *session, struct err *err);
 
 json_t *retain_json(const Lightcone__V1__ShardRetainResponse *shard);
 #define RETAIN_PIN_FIELDS "id:hex[ID] at:time[RETAINS FROM] until:time[EXPIRES] owner[OWNER]"

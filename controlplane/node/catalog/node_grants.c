@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The grants are stored with the rest of the catalog, and the flush that makes them durable also
-// includes a floor. The floor is needed because the catalog can step back: a snapshot may replace a
-// newer copy, and a damaged copy may be replaced from a lagging peer.
+// includes the minimum version to trust. That is needed because the catalog can step back: a
+// snapshot may replace a newer copy, and a damaged copy may be replaced from a lagging peer.
 #include "controlplane/node/catalog/node_grants.h"
 
 #include "controlplane/catalog/catalog_access.h"
@@ -16,18 +16,18 @@ enum { FORMAT = 1, KIND = 0xC5, RECORD_SIZE_MAX = 64 };
 // Versions are those of catalog_auth_version.
 struct node_grants {
     struct node_grants_config config;
-    bool has_floor;
-    bool is_synced;     // the floor is durable
-    bool is_flushing;   // a flush that includes the floor is running
-    bool write_failed;  // the next scheduled flush tries again
-    bool was_trusted;   // at some time since the start
-    uint64_t floor;     // the oldest catalog version that may be trusted
-    uint64_t synced;    // the latest durable floor
+    bool has_min_version;
+    bool is_synced;        // the minimum version is durable
+    bool is_flushing;      // a flush that includes it is running
+    bool write_failed;     // the next scheduled flush tries again
+    bool was_trusted;      // at some time since the start
+    uint64_t min_version;  // the oldest catalog version that may be trusted
+    uint64_t synced;       // the latest durable minimum version
 };
 
 static bool is_trusted(const struct node_grants *self) {
-    if (!self->has_floor) { return node_gossip_has_noted_confirmation(self->config.gossip); }
-    return catalog_version(self->config.catalog) >= self->floor;
+    if (!self->has_min_version) { return node_gossip_has_noted_confirmation(self->config.gossip); }
+    return catalog_version(self->config.catalog) >= self->min_version;
 }
 
 bool node_grants_are_trusted(struct node_grants *self) {
@@ -71,7 +71,7 @@ bool node_grants_confirmed_by_all(const struct node_grants *self, uint64_t versi
 
 // --- The record
 
-static enum status decode_floor(struct slice record, uint64_t *out) {
+static enum status decode_min_version(struct slice record, uint64_t *out) {
     uint8_t format = 0;
     uint8_t kind = 0;
     struct slice body;
@@ -84,19 +84,19 @@ static enum status decode_floor(struct slice record, uint64_t *out) {
 
 static void note_synced(struct node_grants *self) {
     self->is_synced = true;
-    self->synced = self->floor;
+    self->synced = self->min_version;
     node_gossip_set_grants_synced(self->config.gossip, self->synced);
 }
 
 static void load(struct node_grants *self) {
-    uint64_t floor = 0;
+    uint64_t min_version = 0;
     struct buf record;
     buf_init(&record, RECORD_SIZE_MAX);
     enum status st = engine_get(self->config.data, ENGINE_LOCAL, KEY, &record);
-    if (st == STATUS_OK) { st = decode_floor(buf_slice(&record), &floor); }
+    if (st == STATUS_OK) { st = decode_min_version(buf_slice(&record), &min_version); }
     if (st == STATUS_OK) {
-        self->has_floor = true;
-        self->floor = floor;
+        self->has_min_version = true;
+        self->min_version = min_version;
         note_synced(self);
     } else if (st != STATUS_NOT_FOUND) {
         LOG_WARN("node.grants.unreadable", LOG_STATUS("status", st));
@@ -115,9 +115,9 @@ void node_grants_destroy(struct node_grants *self) {
     mem_free(self);
 }
 
-static enum status write_floor(struct node_grants *self, uint64_t floor) {
-    uint8_t body[sizeof(floor)];
-    codec_store_u64(body, floor);
+static enum status write_min_version(struct node_grants *self, uint64_t min_version) {
+    uint8_t body[sizeof(min_version)];
+    codec_store_u64(body, min_version);
     struct buf record;
     buf_init(&record, RECORD_SIZE_MAX);
     enum status st = codec_seal(&record, FORMAT, KIND, slice_make(body, sizeof(body)));
@@ -131,35 +131,36 @@ static enum status write_floor(struct node_grants *self, uint64_t floor) {
     return st;
 }
 
-static bool floor_is_due(const struct node_grants *self) {
-    return (!self->has_floor || catalog_auth_version(self->config.catalog) > self->floor) &&
+static bool min_version_is_due(const struct node_grants *self) {
+    return (!self->has_min_version ||
+            catalog_auth_version(self->config.catalog) > self->min_version) &&
            is_trusted(self);
 }
 
 bool node_grants_flush_wanted(const struct node_grants *self) {
-    return floor_is_due(self) && !self->write_failed;
+    return min_version_is_due(self) && !self->write_failed;
 }
 
 bool node_grants_flush_begin(struct node_grants *self) {
-    if (floor_is_due(self)) {
-        const uint64_t floor = catalog_auth_version(self->config.catalog);
-        const enum status st = write_floor(self, floor);
+    if (min_version_is_due(self)) {
+        const uint64_t min_version = catalog_auth_version(self->config.catalog);
+        const enum status st = write_min_version(self, min_version);
         self->write_failed = st != STATUS_OK;
         if (st == STATUS_OK) {
-            self->has_floor = true;
+            self->has_min_version = true;
             self->is_synced = false;
-            self->floor = floor;
+            self->min_version = min_version;
         } else {
             LOG_WARN("node.grants.not_stored", LOG_STATUS("status", st));
         }
     }
-    self->is_flushing = self->has_floor && !self->is_synced;
+    self->is_flushing = self->has_min_version && !self->is_synced;
     return self->is_flushing;
 }
 
 void node_grants_flush_done(struct node_grants *self, bool flushed) {
     if (flushed && self->is_flushing) {
-        ASSERT(self->floor >= self->synced);
+        ASSERT(self->min_version >= self->synced);
         note_synced(self);
     }
     self->is_flushing = false;

@@ -82,8 +82,8 @@ bool node_core_is_clearing_topics(const struct node_core *self);
 
 // --- Shard tombstones
 // Drops the Raft log's tombstones of shards that no longer exist.
-// Invariants: a tombstone goes only when no catalog version from the floor on, no local SPLIT and
-//             no split request can bring its shard back.
+// Invariants: a tombstone goes only when no catalog version from the GC version on, no local SPLIT
+//             and no split request can bring its shard back.
 // See:        docs/internals/protocols/replication.md; tests/sim/tombstones_test.c
 
 enum {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tombstones are chosen before a flush and dropped after it, so a crash cannot undo the reasons.
 // A node can still lose its catalog, and get an older one from a lagging peer. So the log first
-// records the catalog's version, the floor.
+// records the catalog's version, the GC version.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
@@ -12,8 +12,8 @@
 #include "dataplane/replica/replica_range.h"
 #include "dataplane/shard/shard_recovery.h"
 
-// No shard has this id. Its tombstone holds the floor, or UINT64_MAX if the record is corrupt.
-static const struct shard_id FLOOR_ID = {UINT64_C(1) << 62};
+// No shard has this id. Its tombstone holds the GC version, or UINT64_MAX if it is corrupt.
+static const struct shard_id GC_VERSION_ID = {UINT64_C(1) << 62};
 
 enum { CHOSEN_MAX = 1 << 17 };  // per flush
 
@@ -26,8 +26,8 @@ struct node_tombstones {
     struct shard_id shards[];
 };
 
-static uint64_t floor_of(const struct node_core *core) {
-    return node_core__bounds(core, FLOOR_ID).removed_incarnation;
+static uint64_t gc_version_of(const struct node_core *core) {
+    return node_core__bounds(core, GC_VERSION_ID).removed_incarnation;
 }
 
 static bool is_old(const struct node_core *core, struct shard_id shard) {
@@ -36,13 +36,13 @@ static bool is_old(const struct node_core *core, struct shard_id shard) {
 }
 
 bool node_tombstones_catalog_is_stale(struct node_core *core) {
-    const uint64_t floor = floor_of(core);
-    return floor == UINT64_MAX ? !node_host_was_confirmed(core)
-                               : catalog_version(node_host(core)->catalog) < floor;
+    const uint64_t gc_version = gc_version_of(core);
+    return gc_version == UINT64_MAX ? !node_host_was_confirmed(core)
+                                    : catalog_version(node_host(core)->catalog) < gc_version;
 }
 
 bool node_tombstones_may_be_dropped(const struct node_core *core, struct shard_id shard) {
-    return floor_of(core) != 0 && is_old(core, shard);
+    return gc_version_of(core) != 0 && is_old(core, shard);
 }
 
 static bool is_obsolete(const struct node_core *core, struct shard_id shard) {
@@ -108,8 +108,8 @@ void node_tombstones_flush_done(struct node_core *core, bool flushed) {
     struct node_tombstones *self = host->cleanup->tombstones;
     if (self == NULL || self->is_flushed || (!flushed && !MUTANT(PRUNES_UNFLUSHED))) { return; }
     const struct log_store *log = raftlog_store(host->log);
-    raftlog_forget(host->log, FLOOR_ID);  // a corrupt floor would stay the highest
-    log->remove(log->ctx, FLOOR_ID, self->version);
+    raftlog_forget(host->log, GC_VERSION_ID);  // a corrupt one would stay the highest
+    log->remove(log->ctx, GC_VERSION_ID, self->version);
     self->is_flushed = true;
 }
 

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-//   COUNT -> TOPICS -> SEAL -> RECOUNT -> FLOOR -> MARK -> ALERT -> RENAME -> DONE
+//   COUNT -> TOPICS -> SEAL -> RECOUNT -> START_HISTORY -> MARK -> ALERT -> RENAME -> DONE
 //                                 |         |                         |        ^
 //                                 +---------+--------> UNDO <---------+        |
 //                                                       +----------------------+
 //
 // COUNT and RECOUNT run only if the old keyspace must have no outbox messages. RECOUNT also fails
 // if a shard has missed the seal.
-// SEAL runs for each home of an old active-active keyspace, and FLOOR and MARK for each new home.
+// SEAL runs for each home of an old active-active keyspace, and START_HISTORY and MARK for each
+// new home.
 // ALERT runs for each backup status that SEAL has found.
 //
 // The rename applies only while the old keyspace has the version at which it was sealed. UNDO
@@ -33,7 +34,8 @@ void node_swap_init(struct node_swap *self, const struct catalog_alter_keyspace 
     ASSERT((command->sets & CATALOG_ALTER_NAME) != 0);
     ASSERT(command->replaced != command->keyspace);
     ASSERT(command->replaced_version == 0);
-    *self = (struct node_swap){.phase = command->replaced != 0 ? NODE_SWAP_TOPICS : NODE_SWAP_FLOOR,
+    *self = (struct node_swap){.phase = command->replaced != 0 ? NODE_SWAP_TOPICS
+                                                               : NODE_SWAP_START_HISTORY,
                                .command = *command};
 }
 
@@ -68,7 +70,7 @@ void node_swap_require_empty_outbox(struct node_swap *self) {
 }
 
 static void finish_count(struct node_swap *self) {
-    self->phase = self->phase == NODE_SWAP_COUNT ? NODE_SWAP_TOPICS : NODE_SWAP_FLOOR;
+    self->phase = self->phase == NODE_SWAP_COUNT ? NODE_SWAP_TOPICS : NODE_SWAP_START_HISTORY;
     rewind_count(self);
 }
 
@@ -246,7 +248,7 @@ static enum node_swap_request request_alert(struct node_swap *self, const struct
         .alert = {COMMAND_RETAIN_BACKUP, it->status.saved, .id = it->status.id}};
     if (it->status.due.v != 0) {
         const uint64_t due_us = hlc_wall_us(it->status.due);
-        const uint64_t now_us = hlc_wall_us(self->floor);
+        const uint64_t now_us = hlc_wall_us(self->history_start);
         out_job->alert.ttl_us = due_us > now_us ? due_us - now_us : 1;
     }
     return NODE_SWAP_JOB;
@@ -301,15 +303,16 @@ static enum node_swap_request request_in_phase(struct node_swap *self,
             .goal = FENCE_BROADCAST,
             .order = {COMMAND_FENCE_SEAL, .version = command->replaced_version}};
         return NODE_SWAP_JOB;
-    case NODE_SWAP_FLOOR:
+    case NODE_SWAP_START_HISTORY:
         *out_job = (struct fence_config){.keyspace = choose_home(self, catalog, command->keyspace),
-                                         .goal = FENCE_FLOOR};
+                                         .goal = FENCE_START_HISTORY};
         out_job->overrides_followers = true;
         return NODE_SWAP_JOB;
     case NODE_SWAP_MARK:
-        *out_job = (struct fence_config){.keyspace = choose_home(self, catalog, command->keyspace),
-                                         .goal = FENCE_BROADCAST,
-                                         .order = {COMMAND_FENCE_CREATED, .at = self->floor}};
+        *out_job =
+            (struct fence_config){.keyspace = choose_home(self, catalog, command->keyspace),
+                                  .goal = FENCE_BROADCAST,
+                                  .order = {COMMAND_FENCE_CREATED, .at = self->history_start}};
         return NODE_SWAP_JOB;
     case NODE_SWAP_ALERT:
         return request_alert(self, catalog, out_job);
@@ -380,21 +383,22 @@ void node_swap_on_job(struct node_swap *self, const struct fence_result *result)
         for (uint32_t i = 0; i < result->backups.count; i++) {
             note_alert(self, result->backups.items[i]);
         }
-        finish_home(self, NODE_SWAP_SEAL, self->counts ? NODE_SWAP_RECOUNT : NODE_SWAP_FLOOR);
+        finish_home(self, NODE_SWAP_SEAL,
+                    self->counts ? NODE_SWAP_RECOUNT : NODE_SWAP_START_HISTORY);
     } else if (self->phase == NODE_SWAP_MARK) {
         self->unmarked += result->skipped;
-        finish_home(self, NODE_SWAP_FLOOR,
+        finish_home(self, NODE_SWAP_START_HISTORY,
                     self->alert_count > 0 ? NODE_SWAP_ALERT : NODE_SWAP_RENAME);
     } else if (self->phase == NODE_SWAP_ALERT) {
         self->lacks_alert |= st != STATUS_OK;
         if (self->alert_count == 0) { self->phase = NODE_SWAP_RENAME; }
     } else if (st == STATUS_OK) {
-        ASSERT(self->phase == NODE_SWAP_FLOOR);
-        self->floor = result->floor;
+        ASSERT(self->phase == NODE_SWAP_START_HISTORY);
+        self->history_start = result->history_start;
         self->followed = self->followed || result->followed;
         self->phase = NODE_SWAP_MARK;
     } else {
-        ASSERT(self->phase == NODE_SWAP_FLOOR);
+        ASSERT(self->phase == NODE_SWAP_START_HISTORY);
         self->err = result->err;
         give_up(self);
     }

@@ -17,8 +17,8 @@ enum node_swap_phase {
     NODE_SWAP_TOPICS,
     NODE_SWAP_SEAL,
     NODE_SWAP_RECOUNT,  // final, because it waits for the emits that were prepared before the seal
-    NODE_SWAP_FLOOR,
-    NODE_SWAP_MARK,   // the floor is the keyspace's beginning, and not the end of its retention
+    NODE_SWAP_START_HISTORY,
+    NODE_SWAP_MARK,   // records that the history starts there, and was not cut by retention
     NODE_SWAP_ALERT,  // the new keyspace inherits the old one's backup alert
     NODE_SWAP_RENAME,
     NODE_SWAP_UNDO,  // after a failure
@@ -49,7 +49,7 @@ struct node_swap {
     uint32_t unsealed;  // shards of the old keyspace that did not respond
     uint32_t unmarked;  // shards of the new one that refuse a watch from the beginning
     bool counts;        // the old keyspace must have no outbox messages
-    bool followed;      // the floor has released the pin of a continuous backup
+    bool followed;      // START_HISTORY has released the pin of a continuous backup
     bool lacks_alert;   // perhaps: a backup status could not be read or copied
     bool stays_sealed;  // perhaps: the undo failed too
     // Private.
@@ -57,15 +57,15 @@ struct node_swap {
     struct command_outbox next;             // page of the count
     uint8_t key[SHARD_KEY_SIZE_MAX];
     uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
-    struct hlc_ts floor;
-    uint32_t home;         // the place of the home that is being sealed or floored
+    struct hlc_ts history_start;
+    uint32_t home;         // the place of the home that the phase is working on
     bool has_next_home;    // after that one
     uint32_t sealing;      // the id of the home that is being sealed
     uint32_t alert_count;  // left to copy
     struct node_swap_alert alerts[(COMMAND_BACKUPS_MAX + 1) * SHARD_HOMES_MAX];
 };
 
-// Takes a checked rename. If it replaces no keyspace, the swap starts with the floor.
+// Takes a checked rename. If it replaces no keyspace, the swap begins at START_HISTORY.
 void node_swap_init(struct node_swap *self, const struct catalog_alter_keyspace *command);
 // Call it right after init, if an ordinary keyspace is replaced. The swap then fails with
 // FAILED_PRECONDITION rather than leave outbox messages behind in that keyspace, and with

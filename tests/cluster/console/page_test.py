@@ -19,7 +19,7 @@ from stubs import pb, rpc
 
 MARKUP = "<img src=x onerror=alert(1)>"
 # Light's round trips in fibre; the relay adds 1.5 times as much.
-FLOOR_MS = {"eu-west us-east": 54.6, "ap-south eu-west": 76.0, "ap-south us-east": 128.5}
+LIGHT_MS = {"eu-west us-east": 54.6, "ap-south eu-west": 76.0, "ap-south us-east": 128.5}
 browser = None
 
 
@@ -81,7 +81,7 @@ class DevelopmentClusterTest(PageCase):
         browser.shows(".figures", "Live nodes 4 of 4")
         browser.shows("#updated", r"updated \d s ago")
         browser.shows("#operations", "No operations in progress")
-        self.round_trips_stand_beside_the_light_floor()
+        self.round_trips_stand_beside_the_time_of_light()
         browser.shows("[data-disk='4']", r"^4 [\d.]+ \S*B [\d.]+ .iB [\d.]+ .iB \d+ %$")
         browser.shows("[data-keyspace=bench]", r"^bench 24 0 MiB – 3 – strict; survive \w+")
         self.keys_are_text()
@@ -101,10 +101,10 @@ class DevelopmentClusterTest(PageCase):
         browser.shows("#verdict", "^The console has stopped$")
         self.assert_kept_to_itself()
 
-    def round_trips_stand_beside_the_light_floor(self):
-        for link, floor in FLOOR_MS.items():
-            self.assertAlmostEqual(float(browser.shows(f"[data-link='{link}'] .floor", r"([\d.]+) ms")[1]), floor, delta=0.15)
-            self.assertGreater(float(browser.shows(f"[data-link='{link}'] .trip", r"([\d.]+) ms")[1]), 1.49 * floor)
+    def round_trips_stand_beside_the_time_of_light(self):
+        for link, light in LIGHT_MS.items():
+            self.assertAlmostEqual(float(browser.shows(f"[data-link='{link}'] .light", r"([\d.]+) ms")[1]), light, delta=0.15)
+            self.assertGreater(float(browser.shows(f"[data-link='{link}'] .trip", r"([\d.]+) ms")[1]), 1.49 * light)
 
     def keys_are_text(self):
         browser.type("#find", "shop")

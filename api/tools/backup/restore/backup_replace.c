@@ -388,7 +388,9 @@ static enum status clean_up(struct run *self) {
         lc_set_restore(self->staging.session.client, 0, 0);  // the run has ended
         st = backup_progress_delete(&self->staging.session, &self->err);
     }
-    if (st == STATUS_OK && is_copy) { st = retain_floor(&self->staging.session, &self->err); }
+    if (st == STATUS_OK && is_copy) {
+        st = retain_start_history(&self->staging.session, &self->err);
+    }
     if (st != STATUS_OK) { return st; }
     return backup_staging_delete(&self->staging.session, &self->restore,
                                  is_copy ? self->spec->into : "", &self->err);

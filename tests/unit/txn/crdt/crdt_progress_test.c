@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Spans, vectors and floors of three homes.
+// Spans, vectors and baselines of three homes.
 #include "tests/lib/test.h"
 #include "txn/crdt/crdt.h"
 
@@ -54,14 +54,14 @@ TEST(test_a_scan_raises_only_its_range) {
     assert_int_equal(reached(B, "z", A), 20);
 }
 
-TEST(test_a_third_home_must_reach_the_floor) {
+TEST(test_a_third_home_must_reach_the_baseline) {
     scan(B, sent(A, 10), "", "");
     crdt_progress_advance(&all[B], sent(A, 30));
-    assert_int_equal(crdt_progress_below_floor(&all[A], sent(B, 5)), 0);
+    assert_int_equal(crdt_progress_below_baseline(&all[A], sent(B, 5)), 0);
     crdt_progress_advance(&all[C], sent(A, 9));
-    assert_int_equal(crdt_progress_below_floor(&all[C], sent(B, 5)), 1 << A);
+    assert_int_equal(crdt_progress_below_baseline(&all[C], sent(B, 5)), 1 << A);
     crdt_progress_advance(&all[C], sent(A, 10));
-    assert_int_equal(crdt_progress_below_floor(&all[C], sent(B, 5)), 0);
+    assert_int_equal(crdt_progress_below_baseline(&all[C], sent(B, 5)), 0);
 }
 
 TEST(test_half_a_scan_of_a_lost_home_is_passed_on) {
@@ -69,8 +69,8 @@ TEST(test_half_a_scan_of_a_lost_home_is_passed_on) {
     scan(C, sent(B, 5), "", "");
     assert_int_equal(reached(C, "a", A), 10);
     assert_int_equal(reached(C, "z", A), 0);
-    assert_int_equal(crdt_progress_below_floor(&all[C], sent(B, 6)), 0);
-    assert_int_equal(crdt_progress_below_floor(&all[B], sent(C, 7)), 0);
+    assert_int_equal(crdt_progress_below_baseline(&all[C], sent(B, 6)), 0);
+    assert_int_equal(crdt_progress_below_baseline(&all[B], sent(C, 7)), 0);
 }
 
 TEST(test_a_truncated_progress_is_corrupt) {

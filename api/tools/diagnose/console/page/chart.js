@@ -13,11 +13,11 @@ function roundUp(value) {
   return power * [1, 2, 4, 10].find(factor => factor * power >= value);
 }
 
-// A point is { at, [name]: value or null }, and a line is [name, classes]. The scale reaches at least `floor`.
-export function chart(points, lines, format, floor) {
+// A point is { at, [name]: value or null }, and a line is [name, classes]. The scale reaches at least `minTop`.
+export function chart(points, lines, format, minTop) {
   const now = Date.now();
   const window = Math.min(WINDOW_MS_MAX, WINDOW_MS_STEP * (1 + Math.floor((now - points[0].at) / WINDOW_MS_STEP)));
-  const top = roundUp(Math.max(floor, ...lines.map(([name]) => largest(points, point => point[name]))));
+  const top = roundUp(Math.max(minTop, ...lines.map(([name]) => largest(points, point => point[name]))));
   const trace = name => points.map((point, i) => {
     if (point[name] === null) return '';
     const place = `${(100 - 100 * (now - point.at) / window).toFixed(2)},${(100 - 100 * point[name] / top).toFixed(1)}`;

@@ -34,19 +34,19 @@ function link(from, to, clocks) {
   }
   const km = distances.includes(null) ? null : median(distances);
   const isLocal = [...from.nodes, ...to.nodes].every(node => /^(127\.|localhost:|\[::1\])/.test(node.peer_address));
-  return { from, to, km, isLocal, floor: km === null ? null : 2 * km / LIGHT_KM_PER_US, trip: trips.length ? median(trips) : null };
+  return { from, to, km, isLocal, light: km === null ? null : 2 * km / LIGHT_KM_PER_US, trip: trips.length ? median(trips) : null };
 }
 
 // The regions of a development cluster have coordinates, but no distance unless `dev up --distance` simulates it.
-function row({ from, to, km, isLocal, floor, trip }, longest) {
-  const ratio = floor && trip ? trip / floor : null;
+function row({ from, to, km, isLocal, light, trip }, longest) {
+  const ratio = light && trip ? trip / light : null;
   const tooFast = isLocal ? h('span.dim', 'same machine') : badge('warn', 'below minimum');
   return h('tr', { 'data-link': `${from.name} ${to.name}` },
     h('td', from === to ? [h('span.dim', 'within '), from.name] : [from.name, h('span.dim', ' ↔ '), to.name]),
     h('td.number.dim', km ? `${count(km)} km` : '–'),
-    h('td.number.floor', floor === null ? h('span.dim', 'no coordinates') : ms(floor)),
+    h('td.number.light', light === null ? h('span.dim', 'no coordinates') : ms(light)),
     h('td.number.strong.trip', trip === null ? h('span.dim', 'none') : ms(trip)),
-    h('td.chart', bar(['rest', trip / longest], ['main', floor / longest])),
+    h('td.chart', bar(['rest', trip / longest], ['main', light / longest])),
     h('td.number', ratio === null ? '' : ratio < 1 ? tooFast : `${ratio.toFixed(ratio < 10 ? 2 : 0)}×`));
 }
 
@@ -57,8 +57,8 @@ export function drawRegions() {
     const regions = [...new Set(nodes.map(node => node.region))].sort()
       .map(name => ({ name: plain(name) || '(unnamed)', nodes: nodes.filter(node => node.region === name) }));
     const links = regions.flatMap((from, i) => regions.slice(from.nodes.length > 1 ? i : i + 1).map(to => link(from, to, clocks)))
-      .sort((a, b) => a.floor - b.floor);
-    const longest = largest(links, it => Math.max(it.floor, it.trip));
+      .sort((a, b) => a.light - b.light);
+    const longest = largest(links, it => Math.max(it.light, it.trip));
     return [
       h('ul.regions', regions.map(region => h('li', h('b', region.name),
         region.nodes.map(node => h(node.alive ? 'span' : 'span.away', swatch(node.alive && node.id), node.id))))),
