@@ -62,8 +62,7 @@ lightcone cluster settings keyspaces.keep_ms=7d       # change
 lightcone cluster settings keyspaces.keep_ms=default  # reset
 ```
 
-Changes take effect immediately. If any value is invalid, nothing changes. After upgrading from
-release 0.1, [finalize the upgrade](../how-to/upgrade.md) before changing a setting.
+Changes take effect immediately. If any value is invalid, nothing changes.
 
 Durations and sizes accept [units](configuration.md#units). JSON output always has bare numbers.
 """
