@@ -7,7 +7,7 @@ from cluster import Cluster, wait
 from merge_case import KEYS, MergeCase
 from resharding import DEADLINE
 from topic_case import put
-from versions import FORMER, RELEASES, stop_and_migrate
+from versions import FORMER, RELEASES, stop_and_migrate, use_old_cli
 
 
 class MergeTest(MergeCase):
@@ -17,11 +17,13 @@ class MergeTest(MergeCase):
         for node in cls.cluster.nodes:
             node.program = FORMER[10].daemon()
         cls.enterClassContext(cls.cluster).found()
+        cls.old_cli = cls.enterClassContext(use_old_cli())
 
     def test_old_shards_merge_after_the_migration(self) -> None:
         self.split(b"t")
         first = self.commit(put(b"z"), put(b"q"), txn_id=b"x" * 16).timestamp
         stop_and_migrate(self.cluster)
+        self.old_cli.close()
 
         old = [RELEASES[-1].built("lightcone"), "--address", self.cluster.addresses]
         importer = self.spawn(*old, "kv", "import", self.name, "-", stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)

@@ -4,7 +4,7 @@ from cluster import Cluster, wait
 from merge_case import MergeCase
 from resharding import DEADLINE
 from topic_case import put
-from versions import FORMER, stop_and_migrate
+from versions import FORMER, stop_and_migrate, use_old_cli
 
 import lightcone
 
@@ -18,6 +18,7 @@ class OutcomesTest(MergeCase):
         for node in cls.cluster.nodes:
             node.program = FORMER[12].daemon()
         cls.enterClassContext(cls.cluster).found()
+        cls.old_cli = cls.enterClassContext(use_old_cli())
 
     def send(self, keys, txn_id):
         return self.commit(*(put(key) for key in keys), txn_id=txn_id).timestamp
@@ -41,6 +42,7 @@ class OutcomesTest(MergeCase):
         self.outcomes = {}
         self.commit_and_reshard()
         stop_and_migrate(self.cluster)
+        self.old_cli.close()
         self.commit_and_reshard()
         self.check_replicas_agree()
         self.check_outcomes()

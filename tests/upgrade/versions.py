@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The table in versions.txt, and the binaries that stand for each of its rows."""
 import atexit
+import contextlib
 import functools
 import pathlib
 import shlex
@@ -8,6 +9,7 @@ import shutil
 import subprocess
 import tempfile
 from typing import NamedTuple
+from unittest import mock
 
 from cluster import LIGHTCONED, Cluster, Node, run_daemon
 
@@ -43,6 +45,13 @@ def capped(version: int, program: str = LIGHTCONED) -> str:
     script.write_text(f'#!/bin/sh\nexec {shlex.quote(program)} --set dev_max_cluster_version={version} "$@"\n')
     script.chmod(0o755)
     return str(script)
+
+
+def use_old_cli() -> contextlib.ExitStack:
+    """Makes the harness run the last release's CLI until the result is closed. Today's refuses a cluster below OLDEST."""
+    stack = contextlib.ExitStack()
+    stack.enter_context(mock.patch("cluster.LIGHTCONE", RELEASES[-1].built("lightcone")))
+    return stack
 
 
 def migrate(node: Node) -> None:
