@@ -517,7 +517,7 @@ static void run_homes(struct slice in) {
     ASSERT(crdt_progress_load(&receiver, SLICE_EMPTY, 0, HLC_MAX) == STATUS_OK);
     join_rows(page, &sender, &scratch);
     crdt_progress_scanned(&receiver, &sender, page->start, page->end);
-    ASSERT(crdt_progress_below_floor(&receiver, &receiver) == 0);
+    ASSERT(crdt_progress_below_baseline(&receiver, &receiver) == 0);
     crdt_progress_deinit(&sender);
     crdt_progress_deinit(&receiver);
     buf_deinit(&scratch);
