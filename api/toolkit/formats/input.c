@@ -304,6 +304,16 @@ static void take_byte_order_mark(struct input *self) {
     }
 }
 
+// Zero bytes are valid UTF-8, so the readers would take UTF-16 for keys and values. Only zeros are
+// the hole that truncation leaves in a log file.
+static bool has_wide_characters(struct slice text) {
+    size_t zeros = 0;
+    for (size_t i = 0; i < min_u64(text.size, MAGIC_SIZE); i++) {
+        zeros += text.data[i] == 0;
+    }
+    return zeros > 0 && zeros < MAGIC_SIZE;
+}
+
 static bool begin(struct input *self) {
     self->begun = true;
     while (self->raw.size < MAGIC_SIZE && read_raw(self)) {}
@@ -317,12 +327,9 @@ static bool begin(struct input *self) {
     const char *foreign = foreign_kind(buf_slice(&self->unpacked));
     if (foreign != NULL) { return fail(self, STATUS_INVALID_ARGUMENT, "the file is ", foreign); }
     take_byte_order_mark(self);
-    // Zero bytes are valid UTF-8, so the readers would take UTF-16 for keys and values.
-    const size_t head_size = min_u64(self->unpacked.size, MAGIC_SIZE);
-    if (self->encoding == NULL && head_size > 0 &&
-        memchr(self->unpacked.data, 0, head_size) != NULL) {
+    if (self->encoding == NULL && has_wide_characters(buf_slice(&self->unpacked))) {
         return fail(self, STATUS_INVALID_ARGUMENT,
-                    "the file begins with zero bytes, as UTF-16 without a byte order mark does; ",
+                    "the text has zero bytes, as UTF-16 without a byte order mark does; ",
                     "convert it to UTF-8, or import it with --encoding UTF-16LE or UTF-16BE");
     }
     if (self->encoding != NULL) {
