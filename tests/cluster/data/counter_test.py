@@ -177,8 +177,9 @@ class CommandTest(CounterCase):
         self.sh("lightcone txn run $KS -", b"incr new ttl never\nincr new ttl never\n", says="does not apply")
         self.assertEqual({key: row[0] for key, row in self.scan().items() if row[2]}, {b"y": b"1", b"z": b"5"})
 
-    def test_an_id_of_an_older_client_can_be_retried(self):
-        self.assertEqual(self.sh(f"lightcone kv incr $KS a --txn-id {self.commit(add(b'a')).txn_id.hex()}"), b"1\n")
+    def test_the_id_of_a_merge_does_not_increment_again(self):
+        self.sh(f"lightcone kv incr $KS a --txn-id {self.commit(add(b'a')).txn_id.hex()}", code=1, says="already used")
+        self.assertEqual(self.scan()[b"a"][0], b"1")
 
     def test_copies_and_watches_keep_the_expiry(self):
         first = json.loads(self.sh("lightcone --format json kv incr $KS a -5 --ttl 1h"))
