@@ -2,6 +2,16 @@
 load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 
 lightcone_cc_test(
+    name = "backup_legacy_test",
+    srcs = ["backup_legacy_test.c"],
+    deps = [
+        "//api/tools/backup/create",
+        "//api/tools/backup/format",
+        "//dataplane/shard",
+    ],
+)
+
+lightcone_cc_test(
     name = "backup_names_test",
     srcs = ["backup_names_test.c"],
     deps = [
