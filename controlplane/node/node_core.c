@@ -146,7 +146,7 @@ static bool ignores(const struct node_core *self, struct node_id peer) {
 static bool is_only_for_shards(enum peer_message_type type) {
     return type == PEER_TAKE || type == PEER_EFFECTS || type == PEER_WATCH ||
            type == PEER_CHANGES || type == PEER_HOMES || type == PEER_HOME_STATUS ||
-           type == PEER_ORPHAN;
+           type == PEER_ORPHAN || type == PEER_BEAT;
 }
 
 static enum status deliver(struct node_core *self, struct node_id from, enum peer_message_type type,

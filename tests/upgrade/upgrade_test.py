@@ -152,6 +152,24 @@ class UpgradeTest(RollingCase):
             stop_and_migrate(cluster, [late])
             self.assertEqual((version(late), get(late, "some", b"key")), (OLDEST, b"value"))
 
+    def test_a_migrated_node_upgrades_a_cluster_that_runs_the_last_release_below_its_version(self):
+        with begin([FORMER[12].daemon()] * 3) as cluster:
+            first, second, absent = cluster.found().create("some", 2).nodes
+            put(first, "some", b"key", b"value")
+            restart(cluster, second, self.last)
+            for node in absent, first:
+                self.assertEqual(node.stop(), 0)
+            migrate(first)
+            first.program, absent.program = NEW, self.last
+            first.start()
+            line(first, "peer.silent", state="began")  # The other peer has sent several heartbeats by then.
+            self.assertEqual((version(second), lines(first, "node.message.refused")), (12, []))
+            absent.start()
+            line(first, "node.migration.finished")
+            wait(lambda: [version(node) for node in cluster.nodes] == [OLDEST] * 3, 60, "the upgrade")
+            cluster.wait_until_whole()
+            self.assertEqual(get(first, "some", b"key"), b"value")
+
     def test_a_new_node_joins_only_once_the_cluster_is_upgraded(self):
         with begin([FORMER[12].daemon()]) as cluster:
             (first,) = cluster.found().nodes
