@@ -44,8 +44,9 @@ int migration_check(const char *data_dir) {
             stderr,
             "%slightconed: %s is at cluster version %u, but this release needs %d. Either "
             "run release 0.5 on all nodes and finish with `lightcone cluster upgrade`, or "
-            "stop all nodes and run `lightconed migrate %s` on each. Nothing was changed; "
-            "see docs/how-to/upgrade.md\n",
+            "stop all nodes and run `lightconed migrate %s` on each. If only this node missed "
+            "the cluster's upgrade, migrate it alone. Nothing was changed; see "
+            "docs/how-to/upgrade.md\n",
             prefix, data_dir, plan.cluster_version, CLUSTER_VERSION_MIN, data_dir);
     } else {
         (void)fprintf(stderr,

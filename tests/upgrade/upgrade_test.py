@@ -149,6 +149,7 @@ class UpgradeTest(RollingCase):
                 restart(cluster, node, self.last)
             old_cli(first, f"cluster upgrade --without {late_id}")
             put(first, "some", b"key", b"value")
+            self.assertIn("migrate it alone", clusters.run_daemon("--config", str(late.config), timeout=60).stderr)
             stop_and_migrate(cluster, [late])
             self.assertEqual((version(late), get(late, "some", b"key")), (OLDEST, b"value"))
 
