@@ -7,6 +7,7 @@
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/release.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/replica/replica_debt.h"
@@ -212,7 +213,9 @@ static void reply_status(struct admin_call *call) {
         const struct catalog *catalog = node_core_catalog(core);
         response.cluster_id = cluster_id_field(call);
         response.initialized = true;
-        response.cluster_version = catalog_cluster_version(catalog);
+        // After a join or a restart, the catalog may lag behind the version in the node's identity.
+        response.cluster_version =
+            (uint32_t)max_u64(catalog_cluster_version(catalog), node_core_cluster_version(core));
         if (admin__oversees(call)) { fill_state(call, &response); }
         fill_verdict(call, &response);
         response.hlc = hlc_peek(node_core_hlc(core), node_core_wall_us(core)).v;
