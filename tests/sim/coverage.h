@@ -63,7 +63,6 @@ enum sim_milestone {
     SIM_MILESTONE_SCHEDULED_FLUSH,
     SIM_MILESTONE_DEAD_SPAN,  // a walk skipped one
     SIM_MILESTONE_STRICT,     // a call had its real-time order checked
-    SIM_MILESTONE_FLATTEN,    // a store copied the outcomes of a shard merge
     SIM_MILESTONE_COUNT
 };
 

@@ -41,7 +41,6 @@ static void run_child(const struct sim_runner *self, const struct sim_plan *plan
     }
     first.clock_steps = mark_count("node.clock.stepped");
     first.seen.milestones[SIM_MILESTONE_DEAD_SPAN] = mark_count("mvcc.span_skipped") > 0;
-    first.seen.milestones[SIM_MILESTONE_FLATTEN] = mark_count("apply.flattened") > 0;
     first.split_paths = sim_splits_paths_reached();
     (void)fflush(NULL);
     ssize_t written = write(out, &first, sizeof(first));
