@@ -16,7 +16,7 @@ static void check(void (*show)(struct cli *cli), enum cli_format format, const c
     char *end = text;
     for (const char *at = text; *at != '\0'; at++) {
         if (format == CLI_JSON && (*at == ' ' || *at == '\n')) { continue; }
-        *end++ = *at == '"' ? '\'' : *at;
+        *end++ = (char)(*at == '"' ? '\'' : *at);
     }
     *end = '\0';
     assert_string_equal(text, expected);
