@@ -29,6 +29,12 @@ X(Data, Watch, watch, Watch, KEYS, READS, STREAM)                               
 X(Data, Hello, hello, Hello, PUBLIC, READS, UNARY)                                                 \
 X(Data, Acquire, acquire, Acquire, KEYS, COMMITS, UNARY)                                           \
 X(Data, Observe, observe, Observe, KEYS, READS, STREAM)                                            \
+X(Data, DocGet, doc_get, DocGet, DATA, READS, UNARY)                                               \
+X(Data, DocWrite, doc_write, DocWrite, DATA, COMMITS, UNARY)                                       \
+X(Data, DocFind, doc_find, DocFind, DATA, READS, UNARY)                                            \
+X(Data, IndexList, index_list, IndexList, DATA, READS, UNARY)                                      \
+X(Data, IndexChange, index_change, IndexChange, DATA, COMMITS, UNARY)                              \
+X(Data, IndexVerify, index_verify, IndexVerify, DATA, COMMITS, UNARY)                              \
 X(Outbox, Show, outbox_show, OutboxShow, DATA, READS, CATALOG)                                     \
 X(Outbox, Subscribe, outbox_subscribe, Subscribe, KEYS, COMMITS, STREAM)                           \
 X(Outbox, Tally, outbox_tally, OutboxTally, USER, READS, CATALOG)                                  \

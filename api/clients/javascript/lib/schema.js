@@ -16,6 +16,12 @@ service Data {
   rpc Hello(HelloRequest) returns (HelloResponse);
   rpc Acquire(AcquireRequest) returns (AcquireResponse);
   rpc Observe(ObserveRequest) returns (stream ObserveResponse);
+  rpc DocGet(DocGetRequest) returns (DocGetResponse);
+  rpc DocWrite(DocWriteRequest) returns (DocWriteResponse);
+  rpc DocFind(DocFindRequest) returns (DocFindResponse);
+  rpc IndexList(IndexListRequest) returns (IndexListResponse);
+  rpc IndexChange(IndexChangeRequest) returns (IndexChangeResponse);
+  rpc IndexVerify(IndexVerifyRequest) returns (IndexVerifyResponse);
 }
 message HelloRequest {}
 message HelloResponse {
@@ -407,6 +413,9 @@ message BatchItem {
     TxnStatusRequest txn_status = 5;
     ScanRequest scan = 6;
     BatchTransact transact = 7;
+    DocGetRequest doc_get = 9;
+    DocWriteRequest doc_write = 10;
+    DocFindRequest doc_find = 11;
   }
   bool accepts_parts = 8;
 }
@@ -430,6 +439,9 @@ message BatchReply {
     ScanResponse scan = 6;
     BatchTransactReply transact = 7;
     bytes part = 8;
+    DocGetResponse doc_get = 10;
+    DocWriteResponse doc_write = 11;
+    DocFindResponse doc_find = 12;
   }
   bool more_parts = 9;
 }
@@ -477,6 +489,9 @@ message TransactRequest {
     TransactWrite write = 4;
     TransactCommit commit = 5;
     TransactRollback rollback = 6;
+    DocGetRequest doc_get = 7;
+    DocWriteRequest doc_write = 8;
+    DocFindRequest doc_find = 9;
   }
 }
 message TransactBegun {
@@ -500,6 +515,9 @@ message TransactResponse {
     uint32 written = 4;
     CommitResponse committed = 5;
     bool rolled_back = 6;
+    DocGetResponse doc_get = 7;
+    DocWriteResponse doc_write = 8;
+    DocFindResponse doc_find = 9;
   }
 }
 enum Action {
@@ -532,6 +550,178 @@ message ErrorDetail {
 message HomeRef {
   string keyspace = 1;
   uint32 keyspace_id = 2;
+}
+message DocKey {
+  oneof form {
+    string text = 1;
+    int64 integer = 2;
+    bytes tuple = 3;
+  }
+}
+message Document {
+  DocKey key = 1;
+  string json = 2;
+  fixed64 version = 3;
+  fixed64 expires_at = 4;
+  string cursor = 5;
+}
+message DocGetRequest {
+  string keyspace = 1;
+  uint32 keyspace_id = 2;
+  string collection = 3;
+  repeated DocKey keys = 4;
+  Consistency consistency = 9;
+  fixed64 at_least = 10;
+  fixed64 hlc = 11;
+  fixed64 at = 12;
+  uint64 max_staleness_us = 13;
+}
+message DocGetResponse {
+  ResponseHeader header = 1;
+  repeated Document documents = 2;
+}
+message DocField {
+  string path = 1;
+  string json = 2;
+}
+message DocUpdate {
+  string patch = 1;
+  repeated DocField add = 2;
+}
+message DocMutation {
+  string collection = 1;
+  DocKey key = 2;
+  oneof action {
+    string insert = 3;
+    string put = 4;
+    DocUpdate update = 5;
+    bool delete = 6;
+  }
+  oneof end {
+    uint64 ttl_ms = 7;
+    fixed64 expires_at = 8;
+  }
+  fixed64 if_version = 9;
+  repeated DocField if_fields = 10;
+  bool returns_document = 11;
+  bool missing_ok = 12;
+}
+message DocWriteRequest {
+  string keyspace = 1;
+  uint32 keyspace_id = 2;
+  bytes txn_id = 3;
+  repeated DocMutation writes = 5;
+  fixed64 hlc = 6;
+  bool settle = 11;
+  string note = 22;
+}
+message DocRejection {
+  uint32 position = 1;
+  string reason = 2;
+  string index = 3;
+  string message = 4;
+}
+message DocWriteResponse {
+  ResponseHeader header = 1;
+  bytes txn_id = 2;
+  CommitResult result = 3;
+  fixed64 timestamp = 4;
+  DocRejection rejection = 5;
+  repeated Document documents = 6;
+}
+message DocBound {
+  oneof value {
+    string json = 1;
+    DocKey key = 2;
+  }
+  bool exclusive = 3;
+}
+message DocFindRequest {
+  string keyspace = 1;
+  uint32 keyspace_id = 2;
+  string collection = 3;
+  string index = 4;
+  repeated string values = 5;
+  DocBound lower = 6;
+  DocBound upper = 7;
+  bool reverse = 8;
+  Consistency consistency = 9;
+  fixed64 at_least = 10;
+  fixed64 hlc = 11;
+  fixed64 at = 12;
+  uint64 max_staleness_us = 13;
+  uint32 limit = 14;
+  string after = 16;
+  bool count_only = 17;
+}
+message DocFindResponse {
+  ResponseHeader header = 1;
+  repeated Document documents = 2;
+  uint64 count = 3;
+  string resume = 4;
+  fixed64 snapshot = 5;
+}
+message IndexField {
+  string path = 1;
+  string type = 2;
+}
+message IndexDefinition {
+  string name = 1;
+  repeated IndexField fields = 2;
+  bool unique = 3;
+  bool ready = 4;
+}
+message IndexListRequest {
+  string keyspace = 1;
+  uint32 keyspace_id = 2;
+  string collection = 3;
+  Consistency consistency = 9;
+  fixed64 at_least = 10;
+  fixed64 hlc = 11;
+  fixed64 at = 12;
+  uint64 max_staleness_us = 13;
+}
+message IndexListResponse {
+  ResponseHeader header = 1;
+  repeated IndexDefinition indexes = 2;
+  fixed64 snapshot = 3;
+}
+message IndexChangeRequest {
+  string keyspace = 1;
+  uint32 keyspace_id = 2;
+  string collection = 3;
+  oneof change {
+    IndexDefinition create = 4;
+    string drop = 5;
+  }
+  fixed64 hlc = 6;
+  uint64 index_id = 7;
+}
+message IndexChangeResponse {
+  ResponseHeader header = 1;
+  bool done = 2;
+  bool changed = 3;
+  uint64 index_id = 4;
+  uint64 indexed = 5;
+}
+message IndexVerifyRequest {
+  string keyspace = 1;
+  uint32 keyspace_id = 2;
+  string collection = 3;
+  string after = 4;
+  bool repair = 5;
+  fixed64 hlc = 6;
+}
+message IndexProblem {
+  string kind = 1;
+  string index = 2;
+  DocKey key = 3;
+  bool repaired = 4;
+}
+message IndexVerifyResponse {
+  ResponseHeader header = 1;
+  repeated IndexProblem problems = 2;
+  string resume = 3;
 }
 service Outbox {
   rpc Show(OutboxShowRequest) returns (OutboxShowResponse);

@@ -254,9 +254,12 @@ class BackupStatus(_message.Message):
     def __init__(self, id: _Optional[int] = ..., saved: _Optional[int] = ..., due: _Optional[int] = ...) -> None: ...
 
 class BatchItem(_message.Message):
-    __slots__ = ["accepts_parts", "commit", "read", "scan", "tag", "timeout_ms", "transact", "txn_status"]
+    __slots__ = ["accepts_parts", "commit", "doc_find", "doc_get", "doc_write", "read", "scan", "tag", "timeout_ms", "transact", "txn_status"]
     ACCEPTS_PARTS_FIELD_NUMBER: _ClassVar[int]
     COMMIT_FIELD_NUMBER: _ClassVar[int]
+    DOC_FIND_FIELD_NUMBER: _ClassVar[int]
+    DOC_GET_FIELD_NUMBER: _ClassVar[int]
+    DOC_WRITE_FIELD_NUMBER: _ClassVar[int]
     READ_FIELD_NUMBER: _ClassVar[int]
     SCAN_FIELD_NUMBER: _ClassVar[int]
     TAG_FIELD_NUMBER: _ClassVar[int]
@@ -265,17 +268,23 @@ class BatchItem(_message.Message):
     TXN_STATUS_FIELD_NUMBER: _ClassVar[int]
     accepts_parts: bool
     commit: CommitRequest
+    doc_find: DocFindRequest
+    doc_get: DocGetRequest
+    doc_write: DocWriteRequest
     read: ReadRequest
     scan: ScanRequest
     tag: int
     timeout_ms: int
     transact: BatchTransact
     txn_status: TxnStatusRequest
-    def __init__(self, tag: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., read: _Optional[_Union[ReadRequest, _Mapping]] = ..., commit: _Optional[_Union[CommitRequest, _Mapping]] = ..., txn_status: _Optional[_Union[TxnStatusRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., transact: _Optional[_Union[BatchTransact, _Mapping]] = ..., accepts_parts: bool = ...) -> None: ...
+    def __init__(self, tag: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., read: _Optional[_Union[ReadRequest, _Mapping]] = ..., commit: _Optional[_Union[CommitRequest, _Mapping]] = ..., txn_status: _Optional[_Union[TxnStatusRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., transact: _Optional[_Union[BatchTransact, _Mapping]] = ..., doc_get: _Optional[_Union[DocGetRequest, _Mapping]] = ..., doc_write: _Optional[_Union[DocWriteRequest, _Mapping]] = ..., doc_find: _Optional[_Union[DocFindRequest, _Mapping]] = ..., accepts_parts: bool = ...) -> None: ...
 
 class BatchReply(_message.Message):
-    __slots__ = ["commit", "error", "more_parts", "part", "read", "scan", "tag", "transact", "txn_status"]
+    __slots__ = ["commit", "doc_find", "doc_get", "doc_write", "error", "more_parts", "part", "read", "scan", "tag", "transact", "txn_status"]
     COMMIT_FIELD_NUMBER: _ClassVar[int]
+    DOC_FIND_FIELD_NUMBER: _ClassVar[int]
+    DOC_GET_FIELD_NUMBER: _ClassVar[int]
+    DOC_WRITE_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     MORE_PARTS_FIELD_NUMBER: _ClassVar[int]
     PART_FIELD_NUMBER: _ClassVar[int]
@@ -285,6 +294,9 @@ class BatchReply(_message.Message):
     TRANSACT_FIELD_NUMBER: _ClassVar[int]
     TXN_STATUS_FIELD_NUMBER: _ClassVar[int]
     commit: CommitResponse
+    doc_find: DocFindResponse
+    doc_get: DocGetResponse
+    doc_write: DocWriteResponse
     error: ErrorDetail
     more_parts: bool
     part: bytes
@@ -293,7 +305,7 @@ class BatchReply(_message.Message):
     tag: int
     transact: BatchTransactReply
     txn_status: TxnStatusResponse
-    def __init__(self, tag: _Optional[int] = ..., error: _Optional[_Union[ErrorDetail, _Mapping]] = ..., read: _Optional[_Union[ReadResponse, _Mapping]] = ..., commit: _Optional[_Union[CommitResponse, _Mapping]] = ..., txn_status: _Optional[_Union[TxnStatusResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., transact: _Optional[_Union[BatchTransactReply, _Mapping]] = ..., part: _Optional[bytes] = ..., more_parts: bool = ...) -> None: ...
+    def __init__(self, tag: _Optional[int] = ..., error: _Optional[_Union[ErrorDetail, _Mapping]] = ..., read: _Optional[_Union[ReadResponse, _Mapping]] = ..., commit: _Optional[_Union[CommitResponse, _Mapping]] = ..., txn_status: _Optional[_Union[TxnStatusResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., transact: _Optional[_Union[BatchTransactReply, _Mapping]] = ..., part: _Optional[bytes] = ..., doc_get: _Optional[_Union[DocGetResponse, _Mapping]] = ..., doc_write: _Optional[_Union[DocWriteResponse, _Mapping]] = ..., doc_find: _Optional[_Union[DocFindResponse, _Mapping]] = ..., more_parts: bool = ...) -> None: ...
 
 class BatchRequest(_message.Message):
     __slots__ = ["items"]
@@ -683,6 +695,210 @@ class DevClockResponse(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
 
+class DocBound(_message.Message):
+    __slots__ = ["exclusive", "json", "key"]
+    EXCLUSIVE_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    exclusive: bool
+    json: str
+    key: DocKey
+    def __init__(self, json: _Optional[str] = ..., key: _Optional[_Union[DocKey, _Mapping]] = ..., exclusive: bool = ...) -> None: ...
+
+class DocField(_message.Message):
+    __slots__ = ["json", "path"]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    json: str
+    path: str
+    def __init__(self, path: _Optional[str] = ..., json: _Optional[str] = ...) -> None: ...
+
+class DocFindRequest(_message.Message):
+    __slots__ = ["after", "at", "at_least", "collection", "consistency", "count_only", "hlc", "index", "keyspace", "keyspace_id", "limit", "lower", "max_staleness_us", "reverse", "upper", "values"]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    COLLECTION_FIELD_NUMBER: _ClassVar[int]
+    CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
+    COUNT_ONLY_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    INDEX_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    LOWER_FIELD_NUMBER: _ClassVar[int]
+    MAX_STALENESS_US_FIELD_NUMBER: _ClassVar[int]
+    REVERSE_FIELD_NUMBER: _ClassVar[int]
+    UPPER_FIELD_NUMBER: _ClassVar[int]
+    VALUES_FIELD_NUMBER: _ClassVar[int]
+    after: str
+    at: int
+    at_least: int
+    collection: str
+    consistency: Consistency
+    count_only: bool
+    hlc: int
+    index: str
+    keyspace: str
+    keyspace_id: int
+    limit: int
+    lower: DocBound
+    max_staleness_us: int
+    reverse: bool
+    upper: DocBound
+    values: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., collection: _Optional[str] = ..., index: _Optional[str] = ..., values: _Optional[_Iterable[str]] = ..., lower: _Optional[_Union[DocBound, _Mapping]] = ..., upper: _Optional[_Union[DocBound, _Mapping]] = ..., reverse: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., limit: _Optional[int] = ..., after: _Optional[str] = ..., count_only: bool = ...) -> None: ...
+
+class DocFindResponse(_message.Message):
+    __slots__ = ["count", "documents", "header", "resume", "snapshot"]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    DOCUMENTS_FIELD_NUMBER: _ClassVar[int]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
+    count: int
+    documents: _containers.RepeatedCompositeFieldContainer[Document]
+    header: ResponseHeader
+    resume: str
+    snapshot: int
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., documents: _Optional[_Iterable[_Union[Document, _Mapping]]] = ..., count: _Optional[int] = ..., resume: _Optional[str] = ..., snapshot: _Optional[int] = ...) -> None: ...
+
+class DocGetRequest(_message.Message):
+    __slots__ = ["at", "at_least", "collection", "consistency", "hlc", "keys", "keyspace", "keyspace_id", "max_staleness_us"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    COLLECTION_FIELD_NUMBER: _ClassVar[int]
+    CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    KEYS_FIELD_NUMBER: _ClassVar[int]
+    MAX_STALENESS_US_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    at_least: int
+    collection: str
+    consistency: Consistency
+    hlc: int
+    keys: _containers.RepeatedCompositeFieldContainer[DocKey]
+    keyspace: str
+    keyspace_id: int
+    max_staleness_us: int
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., collection: _Optional[str] = ..., keys: _Optional[_Iterable[_Union[DocKey, _Mapping]]] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ...) -> None: ...
+
+class DocGetResponse(_message.Message):
+    __slots__ = ["documents", "header"]
+    DOCUMENTS_FIELD_NUMBER: _ClassVar[int]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    documents: _containers.RepeatedCompositeFieldContainer[Document]
+    header: ResponseHeader
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., documents: _Optional[_Iterable[_Union[Document, _Mapping]]] = ...) -> None: ...
+
+class DocKey(_message.Message):
+    __slots__ = ["integer", "text", "tuple"]
+    INTEGER_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    TUPLE_FIELD_NUMBER: _ClassVar[int]
+    integer: int
+    text: str
+    tuple: bytes
+    def __init__(self, text: _Optional[str] = ..., integer: _Optional[int] = ..., tuple: _Optional[bytes] = ...) -> None: ...
+
+class DocMutation(_message.Message):
+    __slots__ = ["collection", "delete", "expires_at", "if_fields", "if_version", "insert", "key", "missing_ok", "put", "returns_document", "ttl_ms", "update"]
+    COLLECTION_FIELD_NUMBER: _ClassVar[int]
+    DELETE_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
+    IF_FIELDS_FIELD_NUMBER: _ClassVar[int]
+    IF_VERSION_FIELD_NUMBER: _ClassVar[int]
+    INSERT_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    MISSING_OK_FIELD_NUMBER: _ClassVar[int]
+    PUT_FIELD_NUMBER: _ClassVar[int]
+    RETURNS_DOCUMENT_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    UPDATE_FIELD_NUMBER: _ClassVar[int]
+    collection: str
+    delete: bool
+    expires_at: int
+    if_fields: _containers.RepeatedCompositeFieldContainer[DocField]
+    if_version: int
+    insert: str
+    key: DocKey
+    missing_ok: bool
+    put: str
+    returns_document: bool
+    ttl_ms: int
+    update: DocUpdate
+    def __init__(self, collection: _Optional[str] = ..., key: _Optional[_Union[DocKey, _Mapping]] = ..., insert: _Optional[str] = ..., put: _Optional[str] = ..., update: _Optional[_Union[DocUpdate, _Mapping]] = ..., delete: bool = ..., ttl_ms: _Optional[int] = ..., expires_at: _Optional[int] = ..., if_version: _Optional[int] = ..., if_fields: _Optional[_Iterable[_Union[DocField, _Mapping]]] = ..., returns_document: bool = ..., missing_ok: bool = ...) -> None: ...
+
+class DocRejection(_message.Message):
+    __slots__ = ["index", "message", "position", "reason"]
+    INDEX_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    index: str
+    message: str
+    position: int
+    reason: str
+    def __init__(self, position: _Optional[int] = ..., reason: _Optional[str] = ..., index: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
+
+class DocUpdate(_message.Message):
+    __slots__ = ["add", "patch"]
+    ADD_FIELD_NUMBER: _ClassVar[int]
+    PATCH_FIELD_NUMBER: _ClassVar[int]
+    add: _containers.RepeatedCompositeFieldContainer[DocField]
+    patch: str
+    def __init__(self, patch: _Optional[str] = ..., add: _Optional[_Iterable[_Union[DocField, _Mapping]]] = ...) -> None: ...
+
+class DocWriteRequest(_message.Message):
+    __slots__ = ["hlc", "keyspace", "keyspace_id", "note", "settle", "txn_id", "writes"]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
+    SETTLE_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    WRITES_FIELD_NUMBER: _ClassVar[int]
+    hlc: int
+    keyspace: str
+    keyspace_id: int
+    note: str
+    settle: bool
+    txn_id: bytes
+    writes: _containers.RepeatedCompositeFieldContainer[DocMutation]
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., writes: _Optional[_Iterable[_Union[DocMutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., settle: bool = ..., note: _Optional[str] = ...) -> None: ...
+
+class DocWriteResponse(_message.Message):
+    __slots__ = ["documents", "header", "rejection", "result", "timestamp", "txn_id"]
+    DOCUMENTS_FIELD_NUMBER: _ClassVar[int]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    REJECTION_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    documents: _containers.RepeatedCompositeFieldContainer[Document]
+    header: ResponseHeader
+    rejection: DocRejection
+    result: CommitResult
+    timestamp: int
+    txn_id: bytes
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., txn_id: _Optional[bytes] = ..., result: _Optional[_Union[CommitResult, str]] = ..., timestamp: _Optional[int] = ..., rejection: _Optional[_Union[DocRejection, _Mapping]] = ..., documents: _Optional[_Iterable[_Union[Document, _Mapping]]] = ...) -> None: ...
+
+class Document(_message.Message):
+    __slots__ = ["cursor", "expires_at", "json", "key", "version"]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    cursor: str
+    expires_at: int
+    json: str
+    key: DocKey
+    version: int
+    def __init__(self, key: _Optional[_Union[DocKey, _Mapping]] = ..., json: _Optional[str] = ..., version: _Optional[int] = ..., expires_at: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
+
 class Effect(_message.Message):
     __slots__ = ["headers", "key", "not_before", "payload", "topic"]
     class HeadersEntry(_message.Message):
@@ -1051,6 +1267,126 @@ class Increment(_message.Message):
     returns_value: bool
     ttl_ms: int
     def __init__(self, key: _Optional[bytes] = ..., amount: _Optional[int] = ..., min: _Optional[_Union[MergeBound, _Mapping]] = ..., max: _Optional[_Union[MergeBound, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., returns_value: bool = ...) -> None: ...
+
+class IndexChangeRequest(_message.Message):
+    __slots__ = ["collection", "create", "drop", "hlc", "index_id", "keyspace", "keyspace_id"]
+    COLLECTION_FIELD_NUMBER: _ClassVar[int]
+    CREATE_FIELD_NUMBER: _ClassVar[int]
+    DROP_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    INDEX_ID_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    collection: str
+    create: IndexDefinition
+    drop: str
+    hlc: int
+    index_id: int
+    keyspace: str
+    keyspace_id: int
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., collection: _Optional[str] = ..., create: _Optional[_Union[IndexDefinition, _Mapping]] = ..., drop: _Optional[str] = ..., hlc: _Optional[int] = ..., index_id: _Optional[int] = ...) -> None: ...
+
+class IndexChangeResponse(_message.Message):
+    __slots__ = ["changed", "done", "header", "index_id", "indexed"]
+    CHANGED_FIELD_NUMBER: _ClassVar[int]
+    DONE_FIELD_NUMBER: _ClassVar[int]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    INDEXED_FIELD_NUMBER: _ClassVar[int]
+    INDEX_ID_FIELD_NUMBER: _ClassVar[int]
+    changed: bool
+    done: bool
+    header: ResponseHeader
+    index_id: int
+    indexed: int
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., done: bool = ..., changed: bool = ..., index_id: _Optional[int] = ..., indexed: _Optional[int] = ...) -> None: ...
+
+class IndexDefinition(_message.Message):
+    __slots__ = ["fields", "name", "ready", "unique"]
+    FIELDS_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    READY_FIELD_NUMBER: _ClassVar[int]
+    UNIQUE_FIELD_NUMBER: _ClassVar[int]
+    fields: _containers.RepeatedCompositeFieldContainer[IndexField]
+    name: str
+    ready: bool
+    unique: bool
+    def __init__(self, name: _Optional[str] = ..., fields: _Optional[_Iterable[_Union[IndexField, _Mapping]]] = ..., unique: bool = ..., ready: bool = ...) -> None: ...
+
+class IndexField(_message.Message):
+    __slots__ = ["path", "type"]
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    path: str
+    type: str
+    def __init__(self, path: _Optional[str] = ..., type: _Optional[str] = ...) -> None: ...
+
+class IndexListRequest(_message.Message):
+    __slots__ = ["at", "at_least", "collection", "consistency", "hlc", "keyspace", "keyspace_id", "max_staleness_us"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    COLLECTION_FIELD_NUMBER: _ClassVar[int]
+    CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    MAX_STALENESS_US_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    at_least: int
+    collection: str
+    consistency: Consistency
+    hlc: int
+    keyspace: str
+    keyspace_id: int
+    max_staleness_us: int
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., collection: _Optional[str] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ...) -> None: ...
+
+class IndexListResponse(_message.Message):
+    __slots__ = ["header", "indexes", "snapshot"]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    INDEXES_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
+    header: ResponseHeader
+    indexes: _containers.RepeatedCompositeFieldContainer[IndexDefinition]
+    snapshot: int
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., indexes: _Optional[_Iterable[_Union[IndexDefinition, _Mapping]]] = ..., snapshot: _Optional[int] = ...) -> None: ...
+
+class IndexProblem(_message.Message):
+    __slots__ = ["index", "key", "kind", "repaired"]
+    INDEX_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    REPAIRED_FIELD_NUMBER: _ClassVar[int]
+    index: str
+    key: DocKey
+    kind: str
+    repaired: bool
+    def __init__(self, kind: _Optional[str] = ..., index: _Optional[str] = ..., key: _Optional[_Union[DocKey, _Mapping]] = ..., repaired: bool = ...) -> None: ...
+
+class IndexVerifyRequest(_message.Message):
+    __slots__ = ["after", "collection", "hlc", "keyspace", "keyspace_id", "repair"]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    COLLECTION_FIELD_NUMBER: _ClassVar[int]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    REPAIR_FIELD_NUMBER: _ClassVar[int]
+    after: str
+    collection: str
+    hlc: int
+    keyspace: str
+    keyspace_id: int
+    repair: bool
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., collection: _Optional[str] = ..., after: _Optional[str] = ..., repair: bool = ..., hlc: _Optional[int] = ...) -> None: ...
+
+class IndexVerifyResponse(_message.Message):
+    __slots__ = ["header", "problems", "resume"]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    PROBLEMS_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    header: ResponseHeader
+    problems: _containers.RepeatedCompositeFieldContainer[IndexProblem]
+    resume: str
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., problems: _Optional[_Iterable[_Union[IndexProblem, _Mapping]]] = ..., resume: _Optional[str] = ...) -> None: ...
 
 class Job(_message.Message):
     __slots__ = ["by", "created", "id", "keyspace_id", "lacks_keyspace", "lag_ms", "name", "needs_region", "paused", "regions", "runner", "spec", "status"]
@@ -3145,36 +3481,48 @@ class TransactGet(_message.Message):
     def __init__(self, keys: _Optional[_Iterable[bytes]] = ..., for_update: bool = ...) -> None: ...
 
 class TransactRequest(_message.Message):
-    __slots__ = ["begin", "commit", "get", "rollback", "scan", "write"]
+    __slots__ = ["begin", "commit", "doc_find", "doc_get", "doc_write", "get", "rollback", "scan", "write"]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     COMMIT_FIELD_NUMBER: _ClassVar[int]
+    DOC_FIND_FIELD_NUMBER: _ClassVar[int]
+    DOC_GET_FIELD_NUMBER: _ClassVar[int]
+    DOC_WRITE_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
     ROLLBACK_FIELD_NUMBER: _ClassVar[int]
     SCAN_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
     begin: TransactBegin
     commit: TransactCommit
+    doc_find: DocFindRequest
+    doc_get: DocGetRequest
+    doc_write: DocWriteRequest
     get: TransactGet
     rollback: TransactRollback
     scan: TransactScan
     write: TransactWrite
-    def __init__(self, begin: _Optional[_Union[TransactBegin, _Mapping]] = ..., get: _Optional[_Union[TransactGet, _Mapping]] = ..., scan: _Optional[_Union[TransactScan, _Mapping]] = ..., write: _Optional[_Union[TransactWrite, _Mapping]] = ..., commit: _Optional[_Union[TransactCommit, _Mapping]] = ..., rollback: _Optional[_Union[TransactRollback, _Mapping]] = ...) -> None: ...
+    def __init__(self, begin: _Optional[_Union[TransactBegin, _Mapping]] = ..., get: _Optional[_Union[TransactGet, _Mapping]] = ..., scan: _Optional[_Union[TransactScan, _Mapping]] = ..., write: _Optional[_Union[TransactWrite, _Mapping]] = ..., commit: _Optional[_Union[TransactCommit, _Mapping]] = ..., rollback: _Optional[_Union[TransactRollback, _Mapping]] = ..., doc_get: _Optional[_Union[DocGetRequest, _Mapping]] = ..., doc_write: _Optional[_Union[DocWriteRequest, _Mapping]] = ..., doc_find: _Optional[_Union[DocFindRequest, _Mapping]] = ...) -> None: ...
 
 class TransactResponse(_message.Message):
-    __slots__ = ["begun", "committed", "error", "rolled_back", "rows", "written"]
+    __slots__ = ["begun", "committed", "doc_find", "doc_get", "doc_write", "error", "rolled_back", "rows", "written"]
     BEGUN_FIELD_NUMBER: _ClassVar[int]
     COMMITTED_FIELD_NUMBER: _ClassVar[int]
+    DOC_FIND_FIELD_NUMBER: _ClassVar[int]
+    DOC_GET_FIELD_NUMBER: _ClassVar[int]
+    DOC_WRITE_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     ROLLED_BACK_FIELD_NUMBER: _ClassVar[int]
     ROWS_FIELD_NUMBER: _ClassVar[int]
     WRITTEN_FIELD_NUMBER: _ClassVar[int]
     begun: TransactBegun
     committed: CommitResponse
+    doc_find: DocFindResponse
+    doc_get: DocGetResponse
+    doc_write: DocWriteResponse
     error: ErrorDetail
     rolled_back: bool
     rows: TransactRows
     written: int
-    def __init__(self, error: _Optional[_Union[ErrorDetail, _Mapping]] = ..., begun: _Optional[_Union[TransactBegun, _Mapping]] = ..., rows: _Optional[_Union[TransactRows, _Mapping]] = ..., written: _Optional[int] = ..., committed: _Optional[_Union[CommitResponse, _Mapping]] = ..., rolled_back: bool = ...) -> None: ...
+    def __init__(self, error: _Optional[_Union[ErrorDetail, _Mapping]] = ..., begun: _Optional[_Union[TransactBegun, _Mapping]] = ..., rows: _Optional[_Union[TransactRows, _Mapping]] = ..., written: _Optional[int] = ..., committed: _Optional[_Union[CommitResponse, _Mapping]] = ..., rolled_back: bool = ..., doc_get: _Optional[_Union[DocGetResponse, _Mapping]] = ..., doc_write: _Optional[_Union[DocWriteResponse, _Mapping]] = ..., doc_find: _Optional[_Union[DocFindResponse, _Mapping]] = ...) -> None: ...
 
 class TransactRollback(_message.Message):
     __slots__ = []
