@@ -10,14 +10,6 @@ lightcone_cc_library(
 )
 
 lightcone_cc_library(
-    name = "tuple",
-    srcs = ["tuple.c"],
-    hdrs = ["tuple.h"],
-    visibility = ["//visibility:public"],
-    deps = ["//dataplane/base"],
-)
-
-lightcone_cc_library(
     name = "url",
     srcs = ["url.c"],
     hdrs = ["url.h"],
@@ -35,7 +27,6 @@ lightcone_cc_library(
         ],
         exclude = [
             "liveness.*",
-            "tuple.*",
             "url.*",
         ],
     ),
@@ -52,7 +43,6 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         ":liveness",
-        ":tuple",
         ":url",
         "//api/proto:errors",
         "//api/proto:lightcone",
@@ -63,6 +53,7 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/base:lock_value",
         "//dataplane/codec",
+        "//dataplane/codec:tuple",
         "//dataplane/hlc",
         "//dataplane/shard",
         "//dataplane/tls",

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The public face of tuple.h, without its growable buffers.
 #include "api/client/lightcone_tuple.h"
-#include "api/client/tuple.h"
+#include "dataplane/codec/tuple.h"
 
 #include <string.h>
 

@@ -3,8 +3,16 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "codec",
-    srcs = glob(["*.c"]),
+    srcs = ["codec.c"],
     hdrs = ["codec.h"],
+    visibility = ["//visibility:public"],
+    deps = ["//dataplane/base"],
+)
+
+lightcone_cc_library(
+    name = "tuple",
+    srcs = ["tuple.c"],
+    hdrs = ["tuple.h"],
     visibility = ["//visibility:public"],
     deps = ["//dataplane/base"],
 )

@@ -7,9 +7,9 @@ lightcone_cc_library(
     hdrs = glob(["*.h"]),
     visibility = ["//api/toolkit:users"],
     deps = [
-        "//api/client:tuple",
         "//api/proto:errors",
         "//dataplane/base",
+        "//dataplane/codec:tuple",
         "//dataplane/hlc",
         "//deploy/bazel/sys:jansson",
         "//deploy/bazel/sys:openssl",

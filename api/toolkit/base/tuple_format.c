@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Some keys decode but would be written differently, such as a 32-bit float or a padded integer.
 // Parsing the text back finds them all, without a list of cases.
-#include "api/client/tuple.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
+#include "dataplane/codec/tuple.h"
 
 #include <float.h>
 #include <math.h>

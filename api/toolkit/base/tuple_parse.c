@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // One grammar covers JSON and what Python and Node.js print for a tuple, because people paste all
 // three. Jansson cannot help: it has no integers beyond 64 bits.
-#include "api/client/tuple.h"
 #include "api/toolkit/base/args.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
+#include "dataplane/codec/tuple.h"
 
 #include <ctype.h>
 #include <math.h>

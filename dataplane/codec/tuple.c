@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A zero byte ends a string or a nested tuple. Inside them, a zero byte or a null is followed by
 // 0xff, with which no element starts.
-#include "api/client/tuple.h"
+#include "dataplane/codec/tuple.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/utf8.h"
