@@ -5,12 +5,12 @@
 
 #include <string.h>
 
-static void add(struct lc_tuple *self, struct lc_tuple_item item) {
+static void add(struct lc_tuple *self, struct tuple_item item) {
     if (self->status != STATUS_OK) { return; }
     struct buf encoded;
     // The writer reserves room to escape every byte.
     buf_init(&encoded, (size_t)3 * LC_TUPLE_SIZE_MAX);
-    self->status = lc__tuple_write(&(struct lc_tuple_writer){.out = &encoded}, item);
+    self->status = tuple_write(&(struct tuple_writer){.out = &encoded}, item);
     if (self->status == STATUS_OK && encoded.size > LC_TUPLE_SIZE_MAX - self->size) {
         self->status = STATUS_RESOURCE_EXHAUSTED;
     }
@@ -22,11 +22,11 @@ static void add(struct lc_tuple *self, struct lc_tuple_item item) {
 }
 
 void lc_tuple_add_string(struct lc_tuple *self, struct slice text) {
-    add(self, (struct lc_tuple_item){LC_TUPLE_STRING, .bytes = text});
+    add(self, (struct tuple_item){TUPLE_STRING, .bytes = text});
 }
 
 void lc_tuple_add_bytes(struct lc_tuple *self, struct slice bytes) {
-    add(self, (struct lc_tuple_item){LC_TUPLE_BYTES, .bytes = bytes});
+    add(self, (struct tuple_item){TUPLE_BYTES, .bytes = bytes});
 }
 
 void lc_tuple_add_integer(struct lc_tuple *self, int64_t number) {
@@ -36,9 +36,9 @@ void lc_tuple_add_integer(struct lc_tuple *self, int64_t number) {
          rest >>= 8) {
         digits[--first] = (uint8_t)rest;
     }
-    add(self, (struct lc_tuple_item){LC_TUPLE_INTEGER,
-                                     .bytes = slice_make(digits + first, sizeof(digits) - first),
-                                     .negative = number < 0});
+    add(self, (struct tuple_item){TUPLE_INTEGER,
+                                  .bytes = slice_make(digits + first, sizeof(digits) - first),
+                                  .negative = number < 0});
 }
 
 enum status lc_tuple_key(const struct lc_tuple *self, struct slice *out_key) {
@@ -46,18 +46,17 @@ enum status lc_tuple_key(const struct lc_tuple *self, struct slice *out_key) {
     return self->status;
 }
 
-static enum status element_of(const struct lc_tuple_item *item, struct lc_element *out) {
+static enum status element_of(const struct tuple_item *item, struct lc_element *out) {
     const struct slice bytes = item->bytes;
-    if ((item->type == LC_TUPLE_STRING || item->type == LC_TUPLE_BYTES) &&
+    if ((item->type == TUPLE_STRING || item->type == TUPLE_BYTES) &&
         bytes.size < sizeof(out->data)) {
-        *out = (struct lc_element){item->type == LC_TUPLE_STRING ? LC_ELEMENT_STRING
-                                                                 : LC_ELEMENT_BYTES,
-                                   .size = bytes.size};
+        *out = (struct lc_element){
+            item->type == TUPLE_STRING ? LC_ELEMENT_STRING : LC_ELEMENT_BYTES, .size = bytes.size};
         if (bytes.size > 0) { memcpy(out->data, bytes.data, bytes.size); }
         return STATUS_OK;
     }
     uint64_t magnitude = 0;
-    if (item->type != LC_TUPLE_INTEGER || bytes.size > sizeof(magnitude)) {
+    if (item->type != TUPLE_INTEGER || bytes.size > sizeof(magnitude)) {
         return STATUS_NOT_SUPPORTED;
     }
     for (size_t i = 0; i < bytes.size; i++) {
@@ -72,13 +71,13 @@ static enum status element_of(const struct lc_tuple_item *item, struct lc_elemen
 enum status lc_tuple_get(struct slice key, uint32_t index, struct lc_element *out) {
     struct buf scratch;
     buf_init(&scratch, key.size + 1);
-    struct lc_tuple_reader reader = {key, .scratch = &scratch};
-    struct lc_tuple_item item;
+    struct tuple_reader reader = {key, .scratch = &scratch};
+    struct tuple_item item;
     enum status st = STATUS_OK;
     for (uint64_t passed = 0; st == STATUS_OK && passed < index; passed += reader.depth == 0) {
-        st = lc__tuple_read(&reader, &item);
+        st = tuple_read(&reader, &item);
     }
-    if (st == STATUS_OK) { st = lc__tuple_read(&reader, &item); }
+    if (st == STATUS_OK) { st = tuple_read(&reader, &item); }
     if (st == STATUS_OK) { st = element_of(&item, out); }
     buf_deinit(&scratch);
     return st;

@@ -55,7 +55,7 @@ static enum status write_integer(struct buf *out, struct slice magnitude, bool n
     while (magnitude.size > 0 && magnitude.data[0] == 0) {
         magnitude = slice_make(magnitude.data + 1, magnitude.size - 1);
     }
-    if (magnitude.size > LC_TUPLE_INTEGER_SIZE_MAX) { return STATUS_INVALID_ARGUMENT; }
+    if (magnitude.size > TUPLE_INTEGER_SIZE_MAX) { return STATUS_INVALID_ARGUMENT; }
     const unsigned size = magnitude.size < SIZE_LONG ? (unsigned)magnitude.size : SIZE_LONG;
     const uint8_t mask = negative ? ALL_BITS : 0;
     put(out, negative ? CODE_ZERO - size : CODE_ZERO + size);
@@ -76,39 +76,39 @@ static enum status write_double(struct buf *out, double number) {
     return STATUS_OK;
 }
 
-enum status lc__tuple_write(struct lc_tuple_writer *self, struct lc_tuple_item item) {
+enum status tuple_write(struct tuple_writer *self, struct tuple_item item) {
     struct buf *out = self->out;
     const enum status st = buf_reserve(out, 2 * item.bytes.size + 1 + sizeof(double));
     if (st != STATUS_OK) { return st; }
     switch (item.type) {
-    case LC_TUPLE_NULL:
+    case TUPLE_NULL:
         put(out, CODE_NULL);
         if (self->depth > 0) { put(out, ALL_BITS); }
         break;
-    case LC_TUPLE_BYTES:
+    case TUPLE_BYTES:
         return write_string(out, CODE_BYTES, item.bytes);
-    case LC_TUPLE_STRING:
+    case TUPLE_STRING:
         return utf8_is_valid(item.bytes) ? write_string(out, CODE_STRING, item.bytes)
                                          : STATUS_INVALID_ARGUMENT;
-    case LC_TUPLE_OPEN:
+    case TUPLE_OPEN:
         self->depth++;
         put(out, CODE_NESTED);
         break;
-    case LC_TUPLE_CLOSE:
+    case TUPLE_CLOSE:
         ASSERT(self->depth > 0);
         self->depth--;
         put(out, 0);
         break;
-    case LC_TUPLE_INTEGER:
+    case TUPLE_INTEGER:
         return write_integer(out, item.bytes, item.negative);
-    case LC_TUPLE_DOUBLE:
+    case TUPLE_DOUBLE:
         return write_double(out, item.number);
-    case LC_TUPLE_FALSE:
-    case LC_TUPLE_TRUE:
-        put(out, item.type == LC_TUPLE_TRUE ? CODE_TRUE : CODE_FALSE);
+    case TUPLE_FALSE:
+    case TUPLE_TRUE:
+        put(out, item.type == TUPLE_TRUE ? CODE_TRUE : CODE_FALSE);
         break;
-    case LC_TUPLE_UUID:
-        if (item.bytes.size != LC_TUPLE_UUID_SIZE) { return STATUS_INVALID_ARGUMENT; }
+    case TUPLE_UUID:
+        if (item.bytes.size != TUPLE_UUID_SIZE) { return STATUS_INVALID_ARGUMENT; }
         put(out, CODE_UUID);
         put_masked(out, item.bytes, 0);
         break;
@@ -119,24 +119,24 @@ enum status lc__tuple_write(struct lc_tuple_writer *self, struct lc_tuple_item i
 // --- Reading
 
 // Returns -1 at the end.
-static int take(struct lc_tuple_reader *self) {
+static int take(struct tuple_reader *self) {
     if (self->rest.size == 0) { return -1; }
     self->rest.size--;
     return *self->rest.data++;
 }
 
-static bool take_escape(struct lc_tuple_reader *self) {
+static bool take_escape(struct tuple_reader *self) {
     return self->rest.size > 0 && self->rest.data[0] == ALL_BITS && take(self) >= 0;
 }
 
-static bool take_masked(struct lc_tuple_reader *self, size_t size, uint8_t mask) {
+static bool take_masked(struct tuple_reader *self, size_t size, uint8_t mask) {
     if (self->rest.size < size) { return false; }
     put_masked(self->scratch, slice_make(self->rest.data, size), mask);
     self->rest = slice_make(self->rest.data + size, self->rest.size - size);
     return true;
 }
 
-static bool read_string(struct lc_tuple_reader *self) {
+static bool read_string(struct tuple_reader *self) {
     for (int byte; (byte = take(self)) >= 0;) {
         if (byte == 0 && !take_escape(self)) { return true; }
         put(self->scratch, (unsigned)byte);
@@ -144,7 +144,7 @@ static bool read_string(struct lc_tuple_reader *self) {
     return false;
 }
 
-static bool read_integer(struct lc_tuple_reader *self, int code) {
+static bool read_integer(struct tuple_reader *self, int code) {
     const uint8_t mask = code < CODE_ZERO ? ALL_BITS : 0;
     int size = abs(code - CODE_ZERO);
     if (size == SIZE_LONG) {
@@ -154,7 +154,7 @@ static bool read_integer(struct lc_tuple_reader *self, int code) {
     return take_masked(self, (size_t)size, mask);
 }
 
-static bool read_float(struct lc_tuple_reader *self, size_t size, double *out) {
+static bool read_float(struct tuple_reader *self, size_t size, double *out) {
     const bool negative = self->rest.size > 0 && (self->rest.data[0] & SIGN_BIT) == 0;
     if (!take_masked(self, size, negative ? ALL_BITS : 0)) { return false; }
     if (!negative) { self->scratch->data[0] ^= SIGN_BIT; }
@@ -169,46 +169,46 @@ static bool read_float(struct lc_tuple_reader *self, size_t size, double *out) {
     return true;
 }
 
-static bool read_item(struct lc_tuple_reader *self, int code, struct lc_tuple_item *out) {
+static bool read_item(struct tuple_reader *self, int code, struct tuple_item *out) {
     switch (code) {
     case CODE_NULL:
-        out->type = self->depth == 0 || take_escape(self) ? LC_TUPLE_NULL : LC_TUPLE_CLOSE;
-        self->depth -= out->type == LC_TUPLE_CLOSE;
+        out->type = self->depth == 0 || take_escape(self) ? TUPLE_NULL : TUPLE_CLOSE;
+        self->depth -= out->type == TUPLE_CLOSE;
         return true;
     case CODE_BYTES:
-        out->type = LC_TUPLE_BYTES;
+        out->type = TUPLE_BYTES;
         return read_string(self);
     case CODE_STRING:
-        out->type = LC_TUPLE_STRING;
+        out->type = TUPLE_STRING;
         return read_string(self) && utf8_is_valid(buf_slice(self->scratch));
     case CODE_NESTED:
-        out->type = LC_TUPLE_OPEN;
+        out->type = TUPLE_OPEN;
         self->depth++;
         return true;
     case CODE_FLOAT:
     case CODE_DOUBLE:
-        out->type = LC_TUPLE_DOUBLE;
+        out->type = TUPLE_DOUBLE;
         return read_float(self, code == CODE_FLOAT ? sizeof(float) : sizeof(double), &out->number);
     case CODE_FALSE:
     case CODE_TRUE:
-        out->type = code == CODE_TRUE ? LC_TUPLE_TRUE : LC_TUPLE_FALSE;
+        out->type = code == CODE_TRUE ? TUPLE_TRUE : TUPLE_FALSE;
         return true;
     case CODE_UUID:
-        out->type = LC_TUPLE_UUID;
-        return take_masked(self, LC_TUPLE_UUID_SIZE, 0);
+        out->type = TUPLE_UUID;
+        return take_masked(self, TUPLE_UUID_SIZE, 0);
     default:
-        out->type = LC_TUPLE_INTEGER;
+        out->type = TUPLE_INTEGER;
         out->negative = code < CODE_ZERO;
         return abs(code - CODE_ZERO) <= SIZE_LONG && read_integer(self, code);
     }
 }
 
-enum status lc__tuple_read(struct lc_tuple_reader *self, struct lc_tuple_item *out) {
+enum status tuple_read(struct tuple_reader *self, struct tuple_item *out) {
     if (self->rest.size == 0) { return self->depth == 0 ? STATUS_NOT_FOUND : STATUS_CORRUPT; }
     buf_reset(self->scratch);
     const enum status st = buf_reserve(self->scratch, self->rest.size);
     if (st != STATUS_OK) { return st; }
-    struct lc_tuple_item item = {.type = LC_TUPLE_NULL};
+    struct tuple_item item = {.type = TUPLE_NULL};
     if (!read_item(self, take(self), &item)) { return STATUS_CORRUPT; }
     item.bytes = buf_slice(self->scratch);
     *out = item;

@@ -9,42 +9,42 @@
 
 #include "dataplane/base/bytes.h"
 
-enum { LC_TUPLE_INTEGER_SIZE_MAX = 255, LC_TUPLE_UUID_SIZE = 16 };
+enum { TUPLE_INTEGER_SIZE_MAX = 255, TUPLE_UUID_SIZE = 16 };
 
-enum lc_tuple_type {
-    LC_TUPLE_NULL,
-    LC_TUPLE_BYTES,
-    LC_TUPLE_STRING,
-    LC_TUPLE_OPEN,
-    LC_TUPLE_CLOSE,
-    LC_TUPLE_INTEGER,
-    LC_TUPLE_DOUBLE,
-    LC_TUPLE_FALSE,
-    LC_TUPLE_TRUE,
-    LC_TUPLE_UUID,
+enum tuple_type {
+    TUPLE_NULL,
+    TUPLE_BYTES,
+    TUPLE_STRING,
+    TUPLE_OPEN,
+    TUPLE_CLOSE,
+    TUPLE_INTEGER,
+    TUPLE_DOUBLE,
+    TUPLE_FALSE,
+    TUPLE_TRUE,
+    TUPLE_UUID,
 };
 
-struct lc_tuple_item {
-    enum lc_tuple_type type;
+struct tuple_item {
+    enum tuple_type type;
     struct slice bytes;  // BYTES, STRING, UUID; the big-endian magnitude of an INTEGER
     bool negative;       // INTEGER
     double number;       // DOUBLE
 };
 
-struct lc_tuple_writer {
+struct tuple_writer {
     struct buf *out;
     uint32_t depth;  // starts at 0
 };
 
 // Appends the item. INVALID_ARGUMENT for a string that is not UTF-8, or an integer or UUID of the
 // wrong size. RESOURCE_EXHAUSTED if the buffer is full.
-NODISCARD enum status lc__tuple_write(struct lc_tuple_writer *self, struct lc_tuple_item item);
+NODISCARD enum status tuple_write(struct tuple_writer *self, struct tuple_item item);
 
-struct lc_tuple_reader {
+struct tuple_reader {
     struct slice rest;    // starts as the key
     struct buf *scratch;  // must be able to hold the key
     uint32_t depth;       // starts at 0
 };
 
 // NOT_FOUND after the last item. CORRUPT if the key is not a tuple.
-NODISCARD enum status lc__tuple_read(struct lc_tuple_reader *self, struct lc_tuple_item *out);
+NODISCARD enum status tuple_read(struct tuple_reader *self, struct tuple_item *out);

@@ -11,10 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void add_integer(struct buf *out, const struct lc_tuple_item *item) {
+static void add_integer(struct buf *out, const struct tuple_item *item) {
     enum { SAFE_SIZE = 7, SAFE_LEAD_MAX = 0x1f };  // 2^53 - 1
-    uint8_t rest[LC_TUPLE_INTEGER_SIZE_MAX];
-    char digits[3 * LC_TUPLE_INTEGER_SIZE_MAX + 1] = "";
+    uint8_t rest[TUPLE_INTEGER_SIZE_MAX];
+    char digits[3 * TUPLE_INTEGER_SIZE_MAX + 1] = "";
     char *first = digits + sizeof(digits) - 1;
     const size_t size = item->bytes.size;
     if (size > 0) { memcpy(rest, item->bytes.data, size); }
@@ -53,26 +53,24 @@ static void add_uuid(struct buf *out, struct slice bytes) {
     text_add_string(out, "\"}");
 }
 
-static void add_item(struct buf *out, const struct lc_tuple_item *item) {
-    static const char *const words[] = {[LC_TUPLE_NULL] = "null",
-                                        [LC_TUPLE_OPEN] = "[",
-                                        [LC_TUPLE_CLOSE] = "]",
-                                        [LC_TUPLE_FALSE] = "false",
-                                        [LC_TUPLE_TRUE] = "true"};
-    if (item->type != LC_TUPLE_CLOSE && out->data[out->size - 1] != '[') {
-        text_add_string(out, ",");
-    }
-    if (item->type == LC_TUPLE_STRING) {
+static void add_item(struct buf *out, const struct tuple_item *item) {
+    static const char *const words[] = {[TUPLE_NULL] = "null",
+                                        [TUPLE_OPEN] = "[",
+                                        [TUPLE_CLOSE] = "]",
+                                        [TUPLE_FALSE] = "false",
+                                        [TUPLE_TRUE] = "true"};
+    if (item->type != TUPLE_CLOSE && out->data[out->size - 1] != '[') { text_add_string(out, ","); }
+    if (item->type == TUPLE_STRING) {
         text_quote(out, item->bytes);
-    } else if (item->type == LC_TUPLE_BYTES) {
+    } else if (item->type == TUPLE_BYTES) {
         text_add_string(out, "{\"bytes\":\"");
         text_hex(out, item->bytes);
         text_add_string(out, "\"}");
-    } else if (item->type == LC_TUPLE_INTEGER) {
+    } else if (item->type == TUPLE_INTEGER) {
         add_integer(out, item);
-    } else if (item->type == LC_TUPLE_DOUBLE) {
+    } else if (item->type == TUPLE_DOUBLE) {
         add_double(out, item->number);
-    } else if (item->type == LC_TUPLE_UUID) {
+    } else if (item->type == TUPLE_UUID) {
         add_uuid(out, item->bytes);
     } else {
         text_add_string(out, words[item->type]);
@@ -83,11 +81,11 @@ bool tuple_text_format(struct slice key, struct buf *out) {
     const size_t start = out->size;
     struct buf scratch;
     buf_init(&scratch, TEXT_BUF_MAX);
-    struct lc_tuple_reader reader = {key, .scratch = &scratch};
-    struct lc_tuple_item item;
+    struct tuple_reader reader = {key, .scratch = &scratch};
+    struct tuple_item item;
     enum status st = STATUS_OK;
     text_add_string(out, "[");
-    while ((st = lc__tuple_read(&reader, &item)) == STATUS_OK) {
+    while ((st = tuple_read(&reader, &item)) == STATUS_OK) {
         add_item(out, &item);
     }
     text_add_string(out, "]");

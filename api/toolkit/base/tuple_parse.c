@@ -16,7 +16,7 @@ enum { DEPTH_MAX = 100, NAME_SIZE = 8 };
 struct parser {
     struct slice text;
     size_t at;
-    struct lc_tuple_writer writer;
+    struct tuple_writer writer;
     struct buf token;     // the last word, or the content of the last string
     struct buf bytes;     // decoded from the token
     const char *problem;  // of the first failure
@@ -133,12 +133,12 @@ static const char *take_scalar(struct parser *self) {
 
 // --- Elements
 
-static bool emit(struct parser *self, struct lc_tuple_item item, const char *problem) {
-    return lc__tuple_write(&self->writer, item) == STATUS_OK || fail(self, problem);
+static bool emit(struct parser *self, struct tuple_item item, const char *problem) {
+    return tuple_write(&self->writer, item) == STATUS_OK || fail(self, problem);
 }
 
-static bool emit_plain(struct parser *self, enum lc_tuple_type type) {
-    return emit(self, (struct lc_tuple_item){.type = type}, "it is too long");
+static bool emit_plain(struct parser *self, enum tuple_type type) {
+    return emit(self, (struct tuple_item){.type = type}, "it is too long");
 }
 
 // Node.js prints a BigInt with an n.
@@ -149,7 +149,7 @@ static bool is_integer(const char *text) {
 }
 
 static bool emit_integer(struct parser *self, const char *text) {
-    uint8_t magnitude[LC_TUPLE_INTEGER_SIZE_MAX] = {0};
+    uint8_t magnitude[TUPLE_INTEGER_SIZE_MAX] = {0};
     const char *digits = text + (text[0] == '-');
     if (!is_integer(text)) { return fail(self, "invalid integer"); }
     if (digits[0] == '0' && isdigit((uint8_t)digits[1])) {
@@ -166,7 +166,7 @@ static bool emit_integer(struct parser *self, const char *text) {
         }
     }
     const struct slice bytes = slice_make(magnitude + sizeof(magnitude) - used, used);
-    return emit(self, (struct lc_tuple_item){LC_TUPLE_INTEGER, bytes, .negative = text[0] == '-'},
+    return emit(self, (struct tuple_item){TUPLE_INTEGER, bytes, .negative = text[0] == '-'},
                 "it is too long");
 }
 
@@ -179,20 +179,20 @@ static bool emit_double(struct parser *self, const char *text, const char *probl
                         text[strspn(text, "0123456789+-.eE")] != '\0')) {
         return fail(self, problem);
     }
-    return emit(self, (struct lc_tuple_item){LC_TUPLE_DOUBLE, .number = number}, problem);
+    return emit(self, (struct tuple_item){TUPLE_DOUBLE, .number = number}, problem);
 }
 
-static bool emit_hex(struct parser *self, enum lc_tuple_type type, const char *text) {
-    const char *problem = type == LC_TUPLE_UUID ? "invalid UUID" : "bytes must be hexadecimal";
+static bool emit_hex(struct parser *self, enum tuple_type type, const char *text) {
+    const char *problem = type == TUPLE_UUID ? "invalid UUID" : "bytes must be hexadecimal";
     buf_reset(&self->bytes);
     for (; *text != '\0'; text += 2) {
-        text += type == LC_TUPLE_UUID && *text == '-';
+        text += type == TUPLE_UUID && *text == '-';
         if (*text == '\0' ||
             text_unhex(&self->bytes, (char[]){text[0], text[1], '\0'}) != STATUS_OK) {
             return fail(self, problem);
         }
     }
-    return emit(self, (struct lc_tuple_item){type, .bytes = buf_slice(&self->bytes)}, problem);
+    return emit(self, (struct tuple_item){type, .bytes = buf_slice(&self->bytes)}, problem);
 }
 
 // {"uuid": "..."}, after its opening brace.
@@ -208,28 +208,26 @@ static bool take_tagged(struct parser *self) {
     if (text == NULL || !accept(self, '}')) { return fail(self, problem); }
     if (strcmp(name, "int") == 0) { return emit_integer(self, text); }
     if (strcmp(name, "double") == 0) { return emit_double(self, text, "invalid double"); }
-    return emit_hex(self, strcmp(name, "uuid") == 0 ? LC_TUPLE_UUID : LC_TUPLE_BYTES, text);
+    return emit_hex(self, strcmp(name, "uuid") == 0 ? TUPLE_UUID : TUPLE_BYTES, text);
 }
 
-static bool take_quoted(struct parser *self, enum lc_tuple_type type) {
-    return take_string(self, type == LC_TUPLE_BYTES) &&
-           emit(self, (struct lc_tuple_item){type, .bytes = buf_slice(&self->token)},
+static bool take_quoted(struct parser *self, enum tuple_type type) {
+    return take_string(self, type == TUPLE_BYTES) &&
+           emit(self, (struct tuple_item){type, .bytes = buf_slice(&self->token)},
                 "a string is not valid UTF-8");
 }
 
 static bool take_element(struct parser *self) {
-    if (is_quote(peek(self))) { return take_quoted(self, LC_TUPLE_STRING); }
+    if (is_quote(peek(self))) { return take_quoted(self, TUPLE_STRING); }
     if (accept(self, '{')) { return take_tagged(self); }
     const char *word = take_word(self);
-    if (args_is_choice("null|None", word)) { return emit_plain(self, LC_TUPLE_NULL); }
-    if (args_is_choice("true|True", word)) { return emit_plain(self, LC_TUPLE_TRUE); }
-    if (args_is_choice("false|False", word)) { return emit_plain(self, LC_TUPLE_FALSE); }
-    if (strcmp(word, "b") == 0 && is_quote(peek(self))) {
-        return take_quoted(self, LC_TUPLE_BYTES);
-    }
+    if (args_is_choice("null|None", word)) { return emit_plain(self, TUPLE_NULL); }
+    if (args_is_choice("true|True", word)) { return emit_plain(self, TUPLE_TRUE); }
+    if (args_is_choice("false|False", word)) { return emit_plain(self, TUPLE_FALSE); }
+    if (strcmp(word, "b") == 0 && is_quote(peek(self))) { return take_quoted(self, TUPLE_BYTES); }
     if (strcmp(word, "UUID") == 0 && accept(self, '(')) {
         const char *text = take_scalar(self);
-        return text != NULL && accept(self, ')') ? emit_hex(self, LC_TUPLE_UUID, text)
+        return text != NULL && accept(self, ')') ? emit_hex(self, TUPLE_UUID, text)
                                                  : fail(self, "invalid UUID");
     }
     return is_integer(word) ? emit_integer(self, word)
@@ -243,7 +241,7 @@ static bool take_tuple(struct parser *self) {
         const uint8_t c = peek(self);
         if (c == '(' || c == '[') {
             if (depth == DEPTH_MAX) { return fail(self, "it is nested too deeply"); }
-            if (depth > 0 && !emit_plain(self, LC_TUPLE_OPEN)) { return false; }
+            if (depth > 0 && !emit_plain(self, TUPLE_OPEN)) { return false; }
             closers[depth++] = c == '(' ? ')' : ']';
             self->at++;
             continue;
@@ -251,7 +249,7 @@ static bool take_tuple(struct parser *self) {
         if (depth == 0) { return fail(self, "expected ( or ["); }
         if (accept(self, closers[depth - 1])) {
             if (--depth == 0) { break; }
-            if (!emit_plain(self, LC_TUPLE_CLOSE)) { return false; }
+            if (!emit_plain(self, TUPLE_CLOSE)) { return false; }
         } else if (!take_element(self)) {
             return false;
         }
