@@ -16,3 +16,11 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = ["//dataplane/base"],
 )
+
+lightcone_cc_library(
+    name = "json",
+    srcs = glob(["json_*.c"]),
+    hdrs = glob(["json_*.h"]),
+    visibility = ["//visibility:public"],
+    deps = ["//dataplane/base"],
+)
