@@ -36,7 +36,14 @@ lightcone_cc_library(
     deps = [
         ":format",
         "//dataplane/base",
+        "//dataplane/codec",
         "//dataplane/codec:json",
+        "//dataplane/hlc",
+        "//dataplane/port",
         "//dataplane/shard",
+        "//txn/command",
+        "//txn/gateway",
+        "//txn/interactive",
+        "//txn/router",
     ],
 )

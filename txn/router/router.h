@@ -63,6 +63,11 @@ struct router_result {
     enum command_barrier barrier;  // the fence that has refused the call
     struct slice gaps;             // what a partial call could not read (gateway_partial.h)
     uint64_t stock_elsewhere;      // CONDITION_FAILED on a stock: the amount that other homes hold
+    // Of a refusal by txn/collection, as in the API's ErrorDetail. Each may be NULL, empty or 0.
+    const char *reason;
+    const char *field;
+    struct slice key;  // a full key
+    uint64_t limit;
 };
 
 // One request of a client. The fields before "private" are the caller's.
