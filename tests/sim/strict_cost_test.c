@@ -18,7 +18,8 @@ struct keys {
 #define STRICT   ((struct keys){SLICE_LITERAL("\x12\0\0\2a"), SLICE_LITERAL("\x12\0\0\2\xf0")})
 #define SINGLE   SLICE_LITERAL("\x12\0\0\3a")
 
-enum { STRICT_LEFT = THIRD, STRICT_RIGHT, SINGLE_SHARD, FAR_MS = 60, SYNC_MS = 20 };
+enum { STRICT_LEFT = THIRD, STRICT_RIGHT, SINGLE_SHARD, RECORDS_LEFT, RECORDS_RIGHT };
+enum { FAR_MS = 60, SYNC_MS = 20 };
 
 static uint64_t calls_of(uint32_t node) {
     return router_stats(node_core_router(fleet->nodes[node].core)).calls;
@@ -152,6 +153,35 @@ TEST(test_a_scan_keeps_its_floor_on_slow_disks) {
     assert_int_not_equal(mark_count("gateway.strict.floor_taken_back"), 0);
 }
 
+static void create(const struct catalog_create_keyspace *command) {
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_create_keyspace_encode(&w, command);
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+}
+
+// Regression: each attempt began a new tick, and gave up on it before the response could arrive.
+// These calls need a quorum for their floor, so the tick crosses the slow link twice.
+TEST(test_calls_succeed_when_a_tick_outlasts_an_attempt) {
+    const struct keys records = {SLICE_LITERAL("\x13\0\0\4a"), SLICE_LITERAL("\x13\0\0\4\xf0")};
+    const struct command_snapshot read_index = {.consistency = COMMAND_STRONG_READ_INDEX};
+    create(&(struct catalog_create_keyspace){"etcd", .shard_count = 2, .mode = SHARD_RECORD_TAG});
+    fleet_run(fleet, 2 * SECOND);
+    lead(RECORDS_LEFT, 1);
+    lead(RECORDS_RIGHT, 2);
+    assert_int_equal(fleet_put(fleet, 3, STRICT.high, 7), STATUS_OK);
+    fleet->nodes[1].delay_ms = 300;
+    fleet_run(fleet, 5 * SECOND);
+    const uint64_t before = mark_count("gateway.strict.floor_taken_back");
+
+    assert_int_equal(fleet_put(fleet, 3, records.high, 8), STATUS_OK);
+    assert_int_equal(fleet_put_pair(fleet, 3, records.low, records.high, SLICE_EMPTY), STATUS_OK);
+    struct codec_writer w = fleet_writer(fleet);
+    command_scan_encode(
+        &w, &(struct command_scan){.snapshot = read_index, .start = STRICT.high, .row_limit = 1});
+    assert_int_equal(fleet_call(fleet, 3, COMMAND_SCAN, STRICT.high), STATUS_OK);
+    assert_int_equal(mark_count("gateway.strict.floor_taken_back"), before + 3);
+}
+
 static uint64_t term_of(uint64_t shard) {
     return frontiers(2, shard).term;
 }
@@ -172,12 +202,6 @@ TEST(test_losing_the_first_leader_costs_one_election) {
     assert_in_range(fleet_true_time_us(fleet) - elected_us, 0, 8 * SYNC_MS * 1000);
     assert_int_equal(fleet_get(fleet, 3, STRICT.high), 2);
     assert_in_range(now_ms() - resumed, 0, 2 * SYNC_MS);
-}
-
-static void create(const struct catalog_create_keyspace *command) {
-    struct codec_writer w = fleet_writer(fleet);
-    catalog_create_keyspace_encode(&w, command);
-    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
 }
 
 static int setup_keyspaces(void **state) {

@@ -31,14 +31,15 @@ enum command_fence_decision {
     COMMAND_FENCE_DECISION_COUNT
 };
 
-// The one-byte payload of an UNAVAILABLE that a fence, or an unconfirmed clock, has caused.
+// The one-byte payload of an UNAVAILABLE whose cause changes how the call is retried.
 // Released gateways ignore it.
 enum command_barrier {
     COMMAND_BARRIER_NONE,
     COMMAND_BARRIER_RESTORE,
     COMMAND_BARRIER_SEAL,
     COMMAND_BARRIER_CLOCK,
-    COMMAND_BARRIER_TOPIC  // a gateway waits as it does for a restore
+    COMMAND_BARRIER_TOPIC,  // a gateway waits as it does for a restore
+    COMMAND_BARRIER_FLOOR   // the leader ran out of time for a floor, so the gateway must take it
 };
 
 struct command_note {

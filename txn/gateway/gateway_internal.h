@@ -91,6 +91,7 @@ struct gateway_txn {
     struct command_certificate home;  // of the home's last answer, or of any when it gave none
     enum status refusal;              // a prepare was refused by this without a certificate
     uint32_t retry_after_ms;          // of that refusal
+    enum command_barrier barrier;     // of that refusal
     char text[GATEWAY_TEXT_SIZE];     // and this detail
     uint64_t owner;                   // in the pools
     struct command_order order;       // of the call, for its prepares

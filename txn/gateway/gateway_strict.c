@@ -39,6 +39,7 @@ struct gateway_strict_call {
     struct buf memory;                          // the views of `answer`
     struct router_result answer;
     struct hlc_ts revealed;  // by `answer`; zero = there is none yet
+    bool is_in_doubt;        // a copy that left the floor to its leader may have committed
     bool is_cancelled;
     uint64_t owner;
     size_t charged;  // in row_pool
@@ -66,8 +67,9 @@ static void finish(struct gateway_strict_call *self, const struct router_result 
 
 // Clients take any other status to mean that a commit was not applied.
 static void fail(struct gateway_strict_call *self, enum status status, struct slice detail) {
-    const bool may_be_applied = self->revealed.v != 0 && command_traits(self->call->kind).mutates &&
+    const bool is_unpublished = self->revealed.v != 0 && command_traits(self->call->kind).mutates &&
                                 !MUTANT(UNPUBLISHED_IS_FAILURE);
+    const bool may_be_applied = is_unpublished || self->is_in_doubt;
     finish(self, &(struct router_result){.status = may_be_applied ? STATUS_UNKNOWN_OUTCOME : status,
                                          .detail = detail});
 }
@@ -178,9 +180,9 @@ static bool is_available(const struct gateway *gateway, const struct shard_descr
 static void conclude_delegated(struct gateway_strict_call *self,
                                const struct router_result *result) {
     const struct gateway *gateway = self->gateway;
-    // The leader could not reach its floor within one attempt.
-    if (result->status == STATUS_ABORTED_RETRY && command_only_reads(self->call->kind)) {
+    if (result->barrier == COMMAND_BARRIER_FLOOR) {
         MARK("gateway.strict.floor_taken_back");
+        self->is_in_doubt = result->status == STATUS_UNKNOWN_OUTCOME;
         gateway__strict_take_floor(self);
         return;
     }
@@ -237,6 +239,7 @@ static void run(struct gateway_strict_call *self) {
     self->copy = *self->call;
     self->copy.id = 0;
     self->copy.done = on_answer;
+    self->copy.maybe_applied |= self->is_in_doubt;
     self->copy.order = (struct command_order){
         .takes_floor = self->source == FLOOR_AT_LEADER,
         .publishes = !self->call->skips_publication &&

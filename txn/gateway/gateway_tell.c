@@ -49,7 +49,8 @@ static void end(struct gateway_txn *txn, const struct router_result *result) {
     txn->call = NULL;
     call->id = 0;
     // The commit went to one shard before that was split: only a shard can say that it failed.
-    const struct router_result doubt = {.status = STATUS_UNKNOWN_OUTCOME, .detail = result->detail};
+    const struct router_result doubt = {
+        .status = STATUS_UNKNOWN_OUTCOME, .detail = result->detail, .barrier = result->barrier};
     if (call->maybe_applied && result->certificate.method == COMMAND_METHOD_NONE) {
         result = &doubt;
     }
@@ -69,7 +70,10 @@ static void end(struct gateway_txn *txn, const struct router_result *result) {
 static void end_text(struct gateway_txn *txn, enum status st, bool certified, const char *text) {
     struct router_result result = {.status = st, .detail = slice_from_string(text)};
     if (certified) { result.certificate = txn->home; }
-    if (st == txn->refusal) { result.retry_after_ms = txn->retry_after_ms; }
+    if (st == txn->refusal) {
+        result.retry_after_ms = txn->retry_after_ms;
+        result.barrier = txn->barrier;
+    }
     end(txn, &result);
 }
 

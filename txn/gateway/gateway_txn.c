@@ -471,6 +471,7 @@ static void note_refusal(struct gateway_txn *txn, const struct router_result *re
     if (waits_at_fence(txn, result->barrier)) { return; }
     txn->refusal = result->status;
     txn->retry_after_ms = result->retry_after_ms;
+    txn->barrier = result->barrier;
     const size_t size =
         result->detail.size < sizeof(txn->text) - 1 ? result->detail.size : sizeof(txn->text) - 1;
     if (size > 0) { memcpy(txn->text, result->detail.data, size); }

@@ -253,6 +253,10 @@ static inline bool participant__has_lease(const struct replica *replica) {
 // waits, or *out_ended says that `out` is its response.
 bool participant__awaits_floor(struct participant_exec *self, struct replica *replica,
                                struct command_response *out, bool *out_ended);
+// Refuses a request that cannot reach its floor within one attempt. Another attempt would begin
+// with a new floor and get no further, so this asks the gateway to take one that lasts.
+void participant__hand_back_floor(const struct participant_exec *self,
+                                  struct command_response *out);
 void participant__floor_end(struct participant_exec *self);
 // Begins to publish the timestamp of the commit or prepare that has just been proposed.
 void participant__publish_proposal(const struct participant_exec *self, struct replica *replica);

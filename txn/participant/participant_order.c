@@ -92,6 +92,14 @@ bool participant__awaits_floor(struct participant_exec *self, struct replica *re
     return true;
 }
 
+void participant__hand_back_floor(const struct participant_exec *self,
+                                  struct command_response *out) {
+    static const uint8_t barrier = COMMAND_BARRIER_FLOOR;
+    participant__refuse(out, STATUS_UNAVAILABLE, "the leader could not order the request in time");
+    out->payload = slice_make(&barrier, 1);
+    out->leader = self->participant->config.self;
+}
+
 void participant_on_floor(struct participant_exec *self, enum status status, struct hlc_ts floor,
                           struct slice detail) {
     ASSERT(self->floor_wait != NULL);
@@ -101,12 +109,10 @@ void participant_on_floor(struct participant_exec *self, enum status status, str
     self->floor = floor;
     story_turn(self->story, participant__now(participant), COMMAND_WAIT_NODE);
     struct command_response response = {.status = status, .detail = detail};
-    // Nothing has happened and this node still leads, so the gateway comes again.
-    if (status == STATUS_DEADLINE_EXCEEDED || status == STATUS_CANCELLED) {
-        response.status = STATUS_UNAVAILABLE;
-        response.leader = participant->config.self;
-    }
     response.detail.size = min_u64(detail.size, ERR_MESSAGE_SIZE);
+    if (status == STATUS_DEADLINE_EXCEEDED || status == STATUS_CANCELLED) {
+        participant__hand_back_floor(self, &response);
+    }
     if (status != STATUS_OK || participant__exec_again(self, &response)) {
         participant__exec_answer(self, &response);
     }

@@ -432,12 +432,11 @@ static bool wait_or_refuse(struct participant_exec *self, const struct replica *
     return true;
 }
 
-// Waits for the writes below the floor. Another attempt would take a new floor and be no nearer to
-// its end, so the gateway is asked to take one that lasts. Returns false if the read waits.
+// Waits for the writes below the floor. Returns false if the read waits.
 static bool wait_for_floor(struct participant_exec *self, const struct replica *replica,
                            struct command_response *out) {
     if (participant__park_for(self, again_after_ns(self, replica), UINT64_MAX)) { return false; }
-    participant__refuse(out, STATUS_ABORTED_RETRY, "earlier writes are still being replicated");
+    participant__hand_back_floor(self, out);
     return true;
 }
 

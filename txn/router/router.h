@@ -60,7 +60,7 @@ struct router_result {
     uint32_t retry_after_ms;  // OVERLOADED: as the leader said; 0 = it named no time
     // The memory of `payload`, or NULL. The callee may take it, and leaves an empty buf then.
     struct buf *rows;
-    enum command_barrier barrier;  // the fence that has refused the call
+    enum command_barrier barrier;  // what has refused the call
     struct slice gaps;             // what a partial call could not read (gateway_partial.h)
     uint64_t stock_elsewhere;      // CONDITION_FAILED on a stock: the amount that other homes hold
     // Of a refusal by txn/collection, as in the API's ErrorDetail. Each may be NULL, empty or 0.

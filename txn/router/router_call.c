@@ -362,8 +362,9 @@ enum { FENCE_RETRY_AFTER_MS = 1000 };
 // A prepare never waits: its attempt may hold locks on other shards, which the restore waits for.
 static void on_fenced(struct router_slot *slot, const struct command_response *response) {
     const struct router_call *call = slot->call;
-    const bool sealed = response->payload.data[0] == COMMAND_BARRIER_SEAL;
-    const enum command_barrier barrier = sealed ? COMMAND_BARRIER_SEAL : COMMAND_BARRIER_RESTORE;
+    const uint8_t cause = response->payload.data[0];
+    const bool restores = cause != COMMAND_BARRIER_SEAL && cause != COMMAND_BARRIER_FLOOR;
+    const enum command_barrier barrier = restores ? COMMAND_BARRIER_RESTORE : cause;
     const bool prepares = call->kind == COMMAND_PREPARE || call->kind == COMMAND_PREPARE_ALONE;
     const struct router *self = slot->router;
     // Half of the slots stay free for other keyspaces, and for the restore itself.
@@ -377,7 +378,7 @@ static void on_fenced(struct router_slot *slot, const struct command_response *r
     const struct router_result result = {
         .status = router_route_give_up(call->kind, slot->maybe_applied, STATUS_UNAVAILABLE),
         .detail = response->detail,
-        .retry_after_ms = sealed ? 0 : FENCE_RETRY_AFTER_MS,
+        .retry_after_ms = restores ? FENCE_RETRY_AFTER_MS : 0,
         .barrier = barrier};
     router__finish(slot, &result);
 }

@@ -116,6 +116,6 @@ bool router_route_waits_at(enum command_barrier barrier, uint32_t waits, uint64_
         MARGIN_NS = 250000000,  // more than a back-off, so that the error names the fence
         SEAL_WAITS_MAX = 12,    // under a second; the client then has to look up the name again
     };
-    return now_ns + MARGIN_NS < deadline_ns &&
+    return barrier != COMMAND_BARRIER_FLOOR && now_ns + MARGIN_NS < deadline_ns &&
            (barrier == COMMAND_BARRIER_RESTORE || waits < SEAL_WAITS_MAX);
 }
