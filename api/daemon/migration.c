@@ -22,7 +22,7 @@ static const char *advice_for(enum status status) {
     return status == STATUS_CORRUPT ? "; see docs/how-to/corruption.md" : "";
 }
 
-static int fail(const struct err *err) {
+static int fail_with_advice(const struct err *err) {
     (void)fprintf(stderr, "%slightconed: %s%s\n", log_journal_prefix(LOG_LEVEL_ERROR), err->message,
                   advice_for(err->status));
     return EXIT_FAILURE;
@@ -36,7 +36,7 @@ int migration_check(const char *data_dir) {
         return 0;
     }
     if (plan.cluster_version == 0) {
-        return migrate_directory(data_dir, &plan, &err) == STATUS_OK ? 0 : fail(&err);
+        return migrate_directory(data_dir, &plan, &err) == STATUS_OK ? 0 : fail_with_advice(&err);
     }
     const char *prefix = log_journal_prefix(LOG_LEVEL_ERROR);
     if (plan.rewrites_identity) {
@@ -77,7 +77,7 @@ int migration_run(const char *data_dir) {
     struct err err = {0};
     if (become_owner(data_dir, &err) != STATUS_OK ||
         migrate_directory(data_dir, &plan, &err) != STATUS_OK) {
-        return fail(&err);
+        return fail_with_advice(&err);
     }
     (void)printf(migrate_is_needed(&plan) ? "lightconed: migrated %s\n"
                                           : "lightconed: %s needs no migration\n",

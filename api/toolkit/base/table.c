@@ -8,7 +8,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
-#include <stdarg.h>
 #include <string.h>
 
 enum { TABLE_GAP = 2, TABLE_ELASTIC_MIN = 8, TABLE_COLUMNS_MAX = 24 };
@@ -39,16 +38,6 @@ void table_cell_bytes(struct table *self, struct slice bytes) {
     text_escape(&text, bytes, TEXT_LINE);
     table_cell_escaped(self, buf_slice(&text));
     buf_deinit(&text);
-}
-
-void table_cell(struct table *self, const char *format, ...) {
-    char text[1024];
-    va_list arguments;
-    va_start(arguments, format);
-    int size = vsnprintf(text, sizeof(text), format, arguments);
-    va_end(arguments);
-    ASSERT(size >= 0);
-    table_cell_bytes(self, slice_from_string(text));
 }
 
 // --- Widths

@@ -33,7 +33,6 @@ struct table_style {
 void table_init(struct table *self, const struct table_column *columns, uint32_t column_count);
 void table_deinit(struct table *self);
 // The next cell, left to right, row after row. Control characters are escaped.
-void table_cell(struct table *self, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void table_cell_bytes(struct table *self, struct slice bytes);
 // For text that is already safe on a terminal.
 void table_cell_escaped(struct table *self, struct slice text);

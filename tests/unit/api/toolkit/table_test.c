@@ -32,9 +32,11 @@ static void assert_printed(const struct table *table, struct table_style style, 
 }
 
 static void fill(struct table *table, const char *name, unsigned count, const char *what) {
-    table_cell(table, "%s", name);
-    table_cell(table, "%u", count);
-    table_cell(table, "%s", what);
+    table_cell_bytes(table, slice_from_string(name));
+    char digits[16];
+    (void)snprintf(digits, sizeof(digits), "%u", count);
+    table_cell_bytes(table, slice_from_string(digits));
+    table_cell_bytes(table, slice_from_string(what));
 }
 
 // Goal: numbers stand right, text left, lines carry no trailing spaces.
@@ -103,8 +105,8 @@ static void test_table_cell_escapes_control_characters(void **state) {
     struct table table;
     table_init(&table, columns, 3);
     table_cell_bytes(&table, SLICE_LITERAL("\x1b[2Jx\n"));
-    table_cell(&table, "%d", 1);
-    table_cell(&table, "%s", "\a");
+    table_cell_bytes(&table, SLICE_LITERAL("1"));
+    table_cell_bytes(&table, SLICE_LITERAL("\a"));
     assert_printed(&table, (struct table_style){0}, false,
                    "NAME        COUNT  STATE\n"
                    "\\x1b[2Jx\\n      1  \\x07\n");
@@ -116,7 +118,7 @@ static void test_table_print_colours_titles_on_request(void **state) {
     (void)state;
     struct table table;
     table_init(&table, columns, 1);
-    table_cell(&table, "x");
+    table_cell_bytes(&table, SLICE_LITERAL("x"));
     assert_printed(&table, (struct table_style){.colour = true}, false, "\033[1mNAME\n\033[0mx\n");
     table_deinit(&table);
 }
@@ -127,10 +129,10 @@ static void test_table_print_fields_has_no_titles(void **state) {
     static const struct table_column two[] = {{.title = "FIELD"}, {.title = "VALUE"}};
     struct table table;
     table_init(&table, two, 2);
-    table_cell(&table, "id");
-    table_cell(&table, "%d", 4);
-    table_cell(&table, "region");
-    table_cell(&table, "eu");
+    table_cell_bytes(&table, SLICE_LITERAL("id"));
+    table_cell_bytes(&table, SLICE_LITERAL("4"));
+    table_cell_bytes(&table, SLICE_LITERAL("region"));
+    table_cell_bytes(&table, SLICE_LITERAL("eu"));
     assert_printed(&table, (struct table_style){0}, true, "id      4\nregion  eu\n");
     table_deinit(&table);
 }
