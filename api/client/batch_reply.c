@@ -12,7 +12,8 @@ static enum status decode(struct slice message, struct lc_batch_reply *out, bool
     for (struct proto_field field; proto_next(&r, &field);) {
         if (field.number == PB_BATCH_REPLY_TAG) { out->tag = proto_get_uint(&r, &field); }
         if (field.number == PB_BATCH_REPLY_MORE_PARTS) { *out_more = proto_get_bool(&r, &field); }
-        if (field.number >= LC_FIELD_ERROR && field.number <= PB_BATCH_REPLY_PART) {
+        if (field.number >= LC_FIELD_ERROR && field.number <= PB_BATCH_REPLY_DOC_FIND &&
+            field.number != PB_BATCH_REPLY_MORE_PARTS) {
             out->field = field.number;
             out->body = proto_get_bytes(&r, &field);
         }

@@ -94,13 +94,38 @@ NODISCARD enum status lc__blocking_call(const struct lc_blocking *call,
 // Ownership:  results point into the message and into the caller's lc_rows.
 // Thread:     any; there is no shared state.
 
-// The numbers are the fields of BatchItem and BatchReply.
+// The numbers are the fields of BatchItem. The index calls have none, and are always unary.
 enum lc_kind {
     LC_KIND_READ = PB_BATCH_ITEM_READ,
     LC_KIND_COMMIT = PB_BATCH_ITEM_COMMIT,
     LC_KIND_TXN_STATUS = PB_BATCH_ITEM_TXN_STATUS,
+    LC_KIND_DOC_GET = PB_BATCH_ITEM_DOC_GET,
+    LC_KIND_DOC_WRITE = PB_BATCH_ITEM_DOC_WRITE,
+    LC_KIND_DOC_FIND = PB_BATCH_ITEM_DOC_FIND,
+    LC_KIND_INDEX_LIST,
+    LC_KIND_INDEX_CHANGE,
+    LC_KIND_INDEX_VERIFY,
     LC_KIND_COUNT
 };
+
+// Whether a request of this kind has a transaction id, and may apply without an answer.
+static inline bool lc__kind_commits(enum lc_kind kind) {
+    return kind == LC_KIND_COMMIT || kind == LC_KIND_DOC_WRITE;
+}
+
+static inline bool lc__kind_reads(enum lc_kind kind) {
+    return kind == LC_KIND_READ || kind == LC_KIND_DOC_GET || kind == LC_KIND_DOC_FIND;
+}
+
+static inline bool lc__kind_is_of_collection(enum lc_kind kind) {
+    return kind >= LC_KIND_DOC_GET;
+}
+
+// Returns the field of BatchReply that holds the response.
+static inline uint32_t lc__kind_reply_field(enum lc_kind kind) {
+    const uint32_t shift = PB_BATCH_REPLY_DOC_GET - PB_BATCH_ITEM_DOC_GET;
+    return (uint32_t)kind + (lc__kind_is_of_collection(kind) ? shift : 0);
+}
 
 // The rows of one answer.
 struct lc_rows {
@@ -128,7 +153,8 @@ struct lc_error {
 bool lc__error_may_retry(const struct lc_error *error);
 // The result of an error that ends a request.
 struct lc_result lc__result_of(const struct lc_error *error);
-// A response message of that kind into a zeroed result. CORRUPT.
+// A response message of that kind into a zeroed result. CORRUPT. struct lc_result cannot grow, so
+// a collection call gets only its header and outcome decoded, and the whole message as `home`.
 NODISCARD enum status lc__decode_response(struct lc_rows *rows, enum lc_kind kind,
                                           struct slice message, struct lc_result *out);
 // One more row of a read or a scan.

@@ -356,7 +356,7 @@ static void lc_end_all(struct lc_client *self) {
         struct lc_request *request = self->requests[i];
         if (request->state == LC_FREE) { continue; }
         bool handed = request->state == LC_SENT && request->handed;
-        if (handed && request->kind == LC_KIND_COMMIT) { request->maybe_applied = true; }
+        if (handed && lc__kind_commits(request->kind)) { request->maybe_applied = true; }
         (void)pthread_mutex_lock(&self->mu);
         lc__request_detach(request);
         (void)pthread_mutex_unlock(&self->mu);
@@ -417,7 +417,7 @@ void lc_stats(struct lc_client *self, struct lc_stats *out) {
 
 // --- Starting requests ---
 
-static enum status lc_launch(struct lc_request *request, enum status encoded) {
+enum status lc__request_launch(struct lc_request *request, enum status encoded) {
     const enum status st = encoded == STATUS_OK ? lc__request_start(request) : encoded;
     if (st != STATUS_OK) { lc__request_drop(request); }
     return st;
@@ -432,7 +432,7 @@ enum status lc_read(struct lc_client *self, const struct lc_read *read,
     }
     struct lc_request *request = lc__request_new(self, LC_KIND_READ, call);
     if (request == NULL) { return STATUS_OVERLOADED; }
-    return lc_launch(request, lc__encode_read(request, read));
+    return lc__request_launch(request, lc__encode_read(request, read));
 }
 
 enum status lc_commit(struct lc_client *self, const struct lc_commit *commit,
@@ -454,7 +454,7 @@ enum status lc__commit_start(struct lc_client *self, const struct lc_commit *com
     }
     struct lc_request *request = lc__request_new(self, LC_KIND_COMMIT, call);
     if (request == NULL) { return STATUS_OVERLOADED; }
-    return lc_launch(request, lc__encode_commit(request, commit, note));
+    return lc__request_launch(request, lc__encode_commit(request, commit, note));
 }
 
 enum status lc__ask(struct lc_client *self, const struct lc_question *question,
@@ -464,7 +464,7 @@ enum status lc__ask(struct lc_client *self, const struct lc_question *question,
     enum status encoded =
         lc__encode_txn_status(request, question->keyspace, question->txn, question->key);
     if (encoded == STATUS_OK && question->settle) { encoded = lc__encode_settle(request); }
-    return lc_launch(request, encoded);
+    return lc__request_launch(request, encoded);
 }
 
 enum status lc_txn_status(struct lc_client *self, uint32_t keyspace, const uint8_t *txn,

@@ -73,7 +73,7 @@ struct lc_request {
     struct lc_request *next_done;
     uint64_t deadline_ns;
     uint64_t retry_at_ns;
-    struct buf body;   // the encoded ReadRequest, CommitRequest or TxnStatusRequest
+    struct buf body;   // the encoded request
     struct buf route;  // full key by which it is routed
     struct buf low;    // smallest and largest full key touched; empty = that one alone
     struct buf high;
@@ -250,6 +250,8 @@ bool lc__may_start(struct lc_client *self);
 void lc__started(struct lc_client *self);          // takes the mutex
 void lc__start_cancelled(struct lc_client *self);  // mutex held
 bool lc__is_own_thread(const struct lc_client *self);
+// Starts a request if `encoded` is OK. Drops it if it is not started.
+NODISCARD enum status lc__request_launch(struct lc_request *request, enum status encoded);
 // Makes the thread look at the timers when it would sleep beyond `at_ns`. Mutex held.
 void lc__wake_for(struct lc_client *self, uint64_t at_ns);
 
@@ -348,6 +350,10 @@ void lc__put_mutation(struct proto_writer *w, uint32_t field, const struct lc_mu
 void lc__put_condition(struct proto_writer *w, uint32_t field,
                        const struct lc_condition *condition);
 bool lc__is_strong(enum lc_consistency consistency);
+// Sets the key by which a request is routed.
+NODISCARD enum status lc__route(struct lc_request *request, uint32_t keyspace, struct slice key);
+// Sets the request's transaction id; NULL = a new one. Returns whether it must only be settled.
+bool lc__set_txn(struct lc_request *request, const uint8_t *txn);
 
 // --- map.c ---
 // Takes a MapGetResponse. CORRUPT; WRONG_CLUSTER. Mutex held.
@@ -375,6 +381,15 @@ struct slice lc__key_end(struct slice key, uint8_t memory[SHARD_USER_KEY_SIZE_MA
 // --- wait.c ---
 // Copies a result and all that it points to.
 void lc__reply_fill(struct lc_reply *out, const struct lc_result *result);
+// Calls `start`, and waits for the result of the request that it has started, if it returns OK.
+typedef enum status (*lc_start_fn)(struct lc_client *self, const void *ctx,
+                                   const struct lc_call *call);
+struct lc_start {
+    lc_start_fn start;
+    const void *ctx;
+    uint32_t timeout_ms;
+};
+enum status lc__wait(struct lc_client *self, const struct lc_start *start, struct lc_reply *out);
 // Fills the reply with INVALID_ARGUMENT, and returns that.
 enum status lc__reply_invalid(struct lc_reply *out, const char *text);
 // Moves the status and message of a reply to err, and frees the reply.

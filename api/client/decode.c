@@ -174,9 +174,37 @@ static void lc_take_result(uint64_t kept, struct lc_result *out) {
     }
 }
 
-// Field numbers 2 and up of the three responses.
+static enum status lc_decode_rejection(struct slice message, struct lc_result *out) {
+    struct proto_fields fields;
+    if (!proto_fields_of(message, &fields)) { return STATUS_CORRUPT; }
+    out->failed_condition = (uint32_t)fields.values[PB_DOC_REJECTION_POSITION];
+    out->resume = fields.bytes[PB_DOC_REJECTION_REASON];  // see lc_result_reason
+    out->field = fields.bytes[PB_DOC_REJECTION_INDEX];
+    out->message = fields.bytes[PB_DOC_REJECTION_MESSAGE];
+    return STATUS_OK;
+}
+
+static enum status lc_decode_doc_write(struct proto_reader *r, const struct proto_field *field,
+                                       struct lc_result *out) {
+    switch (field->number) {
+    case PB_DOC_WRITE_RESPONSE_RESULT:
+        lc_take_result(proto_get_uint(r, field), out);
+        return STATUS_OK;
+    case PB_DOC_WRITE_RESPONSE_TIMESTAMP:
+        out->timestamp = proto_get_fixed64(r, field);
+        return STATUS_OK;
+    case PB_DOC_WRITE_RESPONSE_REJECTION:
+        return lc_decode_rejection(proto_get_bytes(r, field), out);
+    default:
+        return STATUS_OK;
+    }
+}
+
+// Field numbers 2 and up of the responses.
 static enum status lc_decode_field(struct lc_rows *rows, enum lc_kind kind, struct proto_reader *r,
                                    const struct proto_field *field, struct lc_result *out) {
+    if (kind == LC_KIND_DOC_WRITE) { return lc_decode_doc_write(r, field, out); }
+    if (lc__kind_is_of_collection(kind)) { return STATUS_OK; }
     if (kind == LC_KIND_READ) {
         if (field->number != 2) { return STATUS_OK; }
         return lc__add_row(rows, proto_get_bytes(r, field), false, out);
@@ -214,6 +242,7 @@ enum status lc__decode_response(struct lc_rows *rows, enum lc_kind kind, struct 
             st = lc_decode_field(rows, kind, &r, &field, out);
         }
     }
+    if (lc__kind_is_of_collection(kind)) { out->home = message; }
     if (kind == LC_KIND_TXN_STATUS && !out->known) { out->outcome = LC_UNKNOWN; }
     return st == STATUS_OK ? r.status : st;
 }

@@ -21,7 +21,7 @@ static enum status lc_full_key(struct buf *out, uint32_t keyspace, struct slice 
     return st == STATUS_OK ? buf_append(out, key) : st;
 }
 
-static enum status lc_route(struct lc_request *request, uint32_t keyspace, struct slice key) {
+enum status lc__route(struct lc_request *request, uint32_t keyspace, struct slice key) {
     return lc_full_key(&request->route, keyspace, key);
 }
 
@@ -105,7 +105,7 @@ enum status lc__encode_read(struct lc_request *request, const struct lc_read *re
     for (uint32_t i = 0; w.status == STATUS_OK && read->key_count > 1 && i < read->key_count; i++) {
         w.status = lc_touches(request, read->keyspace, read->keys[i]);
     }
-    return w.status == STATUS_OK ? lc_route(request, read->keyspace, read->keys[0]) : w.status;
+    return w.status == STATUS_OK ? lc__route(request, read->keyspace, read->keys[0]) : w.status;
 }
 
 void lc__put_condition(struct proto_writer *w, uint32_t field,
@@ -292,17 +292,22 @@ static bool lc_is_late_retry(const uint8_t *txn) {
            txn_id_time_ms(id) + DAY_MS < system_time_ns(CLOCK_REALTIME) / 1000000;
 }
 
+bool lc__set_txn(struct lc_request *request, const uint8_t *txn) {
+    if (txn == NULL) {
+        lc_txn_id_make(request->txn);
+        return false;
+    }
+    memcpy(request->txn, txn, LC_TXN_ID_SIZE);
+    return lc_is_late_retry(txn);
+}
+
 enum status lc__encode_commit(struct lc_request *request, const struct lc_commit *commit,
                               const char *note) {
     struct proto_writer w;
     request->is_empty =
         commit->condition_count == 0 && commit->mutation_count == 0 && commit->read_count == 0;
     request->abort_is_final = commit->read_count > 0;
-    if (commit->txn == NULL) {
-        lc_txn_id_make(request->txn);
-    } else {
-        memcpy(request->txn, commit->txn, LC_TXN_ID_SIZE);
-    }
+    const bool settles = lc__set_txn(request, commit->txn);
     if (request->is_empty) { return STATUS_OK; }
     proto_writer_init(&w, &request->body);
     proto_put_uint(&w, 2, commit->keyspace);
@@ -311,12 +316,12 @@ enum status lc__encode_commit(struct lc_request *request, const struct lc_commit
     lc_put_commit(&w, commit);
     proto_put_uint(&w, 9, request->restore);
     proto_put_fixed64(&w, 10, request->run);
-    proto_put_uint(&w, 11, commit->txn != NULL && lc_is_late_retry(commit->txn));  // settle
-    proto_put_uint(&w, 12, commit->mutation_count > 1);                            // in_order
+    proto_put_uint(&w, 11, settles);
+    proto_put_uint(&w, 12, commit->mutation_count > 1);  // in_order
     lc__put_raw(&w, request->client, commit->keyspace);
     if (note != NULL) { proto_put_bytes(&w, PROTO_NOTE, slice_from_string(note)); }
     const enum status st = w.status == STATUS_OK ? lc_commit_touches(request, commit) : w.status;
-    return st == STATUS_OK ? lc_route(request, commit->keyspace, lc_commit_key(commit)) : st;
+    return st == STATUS_OK ? lc__route(request, commit->keyspace, lc_commit_key(commit)) : st;
 }
 
 enum status lc__encode_txn_status(struct lc_request *request, uint32_t keyspace, const uint8_t *txn,
@@ -329,7 +334,7 @@ enum status lc__encode_txn_status(struct lc_request *request, uint32_t keyspace,
     proto_put_bytes(&w, 3, slice_make(txn, LC_TXN_ID_SIZE));
     proto_put_bytes(&w, 4, key);
     proto_put_fixed64(&w, 5, request->hlc);
-    return w.status == STATUS_OK ? lc_route(request, keyspace, key) : w.status;
+    return w.status == STATUS_OK ? lc__route(request, keyspace, key) : w.status;
 }
 
 // The server settles by unary calls only: they are rare, and take two steps there.

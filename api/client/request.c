@@ -204,7 +204,7 @@ void lc__requests_unpark(struct lc_node *node) {
 enum status lc__request_start(struct lc_request *request) {
     struct lc_client *self = request->client;
     const bool in_callback = lc__is_own_thread(self) && self->in_event;
-    if (in_callback && request->kind == LC_KIND_READ) { self->reads_started++; }
+    if (in_callback && lc__kind_reads(request->kind)) { self->reads_started++; }
     if (request->body.size > LC_ITEM_SIZE_MAX) { request->by_unary = true; }
     (void)pthread_mutex_lock(&self->mu);
     if (self->queued_size + request->body.size > LC_QUEUED_SIZE_MAX) {
@@ -262,14 +262,14 @@ bool lc__attempt_ended(struct lc_request *request, const struct lc_error *report
     request->unary = NULL;
     request->last_status = st;
     if (st == STATUS_UNKNOWN_OUTCOME ||
-        (error->action == PROTO_ACTION_RESOLVE && request->kind == LC_KIND_COMMIT)) {
+        (error->action == PROTO_ACTION_RESOLVE && lc__kind_commits(request->kind))) {
         request->maybe_applied = true;
     }
     // Whatever else was sent under a settled id has not happened, and never will.
     if (error->settled) { request->maybe_applied = false; }
     // After an attempt without an answer only the transaction's fate ends the request early, or a
     // refusal to tell it.
-    bool open = request->kind == LC_KIND_COMMIT && request->maybe_applied;
+    bool open = lc__kind_commits(request->kind) && request->maybe_applied;
     const bool is_unknowable =
         st == STATUS_UNKNOWN_OUTCOME && error->action == PROTO_ACTION_GIVE_UP;
     if ((!open && lc_is_final(request, error)) || is_unknowable || lc__is_refusal(st) ||
@@ -296,9 +296,11 @@ void lc__note_result(struct lc_client *self, const struct lc_result *result) {
 }
 
 void lc__request_end(struct lc_request *request, struct lc_result *result) {
-    bool commit = request->kind == LC_KIND_COMMIT;
+    bool commit = lc__kind_commits(request->kind);
     result->attempts = request->attempts;
-    if (request->kind != LC_KIND_READ) { memcpy(result->txn, request->txn, LC_TXN_ID_SIZE); }
+    if (commit || request->kind == LC_KIND_TXN_STATUS) {
+        memcpy(result->txn, request->txn, LC_TXN_ID_SIZE);
+    }
     if (result->status != STATUS_OK && result->message.size == 0) {
         result->message = slice_from_string(status_text(result->status));
     }
@@ -337,7 +339,7 @@ static void lc_expired(struct lc_request *request, const struct err *cause) {
 // With the mutex: takes a request off whose deadline passed. Whether it was handed to the transport
 // decides what is known of it.
 static void lc_expire(struct lc_request *request) {
-    if (request->state == LC_SENT && request->kind == LC_KIND_COMMIT) {
+    if (request->state == LC_SENT && lc__kind_commits(request->kind)) {
         request->maybe_applied = request->maybe_applied || request->handed;
     }
     if (request->unary != NULL) { (void)grpc_call_cancel(request->unary->call, NULL); }

@@ -61,7 +61,7 @@ void lc__fail_sent(struct lc_node *node, const struct lc_error *error, bool unre
     while (node->sent != NULL) {
         struct lc_request *request = node->sent;
         const bool is_unread = unread && request->unary == NULL;
-        if (request->kind == LC_KIND_COMMIT && request->handed && !is_unread) {
+        if (lc__kind_commits(request->kind) && request->handed && !is_unread) {
             request->maybe_applied = true;
         }
         if (lc__attempt_ended(request, error)) {
@@ -146,7 +146,7 @@ static void lc_put_item(struct proto_writer *w, struct lc_request *request, uint
     proto_put_uint(w, 1, tag);
     proto_put_uint(w, 2, lc_server_timeout(request->deadline_ns, now_ns));
     proto_put_bytes_always(w, (uint32_t)request->kind, buf_slice(&request->body));
-    proto_put_uint(w, 8, request->kind == LC_KIND_READ);  // accepts_parts
+    proto_put_uint(w, 8, lc__kind_reads(request->kind));  // accepts_parts
     proto_close(w, item);
     request->handed = true;
     request->handed_ns = now_ns;
@@ -306,7 +306,7 @@ static void lc_reply(struct lc_stream *stream, const struct lc_batch_reply *repl
     // This thread alone ends requests that were sent, so it is still there.
     if (reply->field == LC_FIELD_ERROR) {
         lc_reply_error(stream, request, reply->body);
-    } else if (reply->field == (uint32_t)request->kind) {
+    } else if (reply->field == lc__kind_reply_field(request->kind)) {
         lc_reply_response(self, request, reply->body);
     }
 }

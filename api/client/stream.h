@@ -12,7 +12,7 @@
 // Ownership:  a reply points into its message or into the parts.
 // Thread:     confined to the reader of the stream.
 
-// The fields of BatchReply that enum lc_kind lacks. BatchItem has the same numbers.
+// The fields of BatchReply that no enum lc_kind stands for. BatchItem has the same numbers.
 enum {
     LC_FIELD_ERROR = PB_BATCH_REPLY_ERROR,
     LC_FIELD_SCAN = PB_BATCH_REPLY_SCAN,

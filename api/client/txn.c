@@ -81,7 +81,7 @@ void lc_txn_set_note(struct lc_txn *self, const char *note) {
 
 // --- Answers ---
 
-static enum status lc_txn_over(const struct lc_txn *self, struct lc_reply *out) {
+enum status lc__txn_over(const struct lc_txn *self, struct lc_reply *out) {
     ASSERT(self->over);
     if (out != NULL) { lc__reply_fill(out, &self->end.result); }
     return self->end.result.status;
@@ -97,7 +97,7 @@ static void lc_txn_finish(struct lc_txn *self, const char *text) {
     self->over = true;
 }
 
-static void lc_txn_note(struct lc_txn *self, const struct lc_result *result) {
+void lc__txn_note(struct lc_txn *self, const struct lc_result *result) {
     (void)pthread_mutex_lock(&self->client->mu);
     lc__note_result(self->client, result);
     self->node->failures = 0;
@@ -140,14 +140,14 @@ static enum status lc_txn_decode_rows(struct lc_txn *self, struct slice body,
 
 static enum status lc_txn_rows(struct lc_txn *self, struct lc_reply *out) {
     struct slice body;
-    if (!lc__txn_receive(self, LC_TXN_ROWS, &body)) { return lc_txn_over(self, out); }
+    if (!lc__txn_receive(self, LC_TXN_ROWS, &body)) { return lc__txn_over(self, out); }
     struct lc_result result = {.outcome = LC_COMMITTED, .status = STATUS_OK, .attempts = 1};
     memcpy(result.txn, self->id, LC_TXN_ID_SIZE);
     if (lc_txn_decode_rows(self, body, &result) != STATUS_OK) {
         lc__txn_fail_status(self, STATUS_CORRUPT, "cannot decode a response");
-        return lc_txn_over(self, out);
+        return lc__txn_over(self, out);
     }
-    lc_txn_note(self, &result);
+    lc__txn_note(self, &result);
     lc__reply_fill(out, &result);
     return STATUS_OK;
 }
@@ -158,14 +158,14 @@ enum status lc_txn_read(struct lc_txn *self, const struct lc_txn_read *read, str
     struct proto_writer w;
     ASSERT(read->key_count > 0 && read->keys != NULL);
     if (!lc__txn_open(self, read->keys[0]) || !lc__txn_flush(self)) {
-        return lc_txn_over(self, out);
+        return lc__txn_over(self, out);
     }
     size_t mark = lc__txn_message(self, LC_TXN_GET, &w);
     for (uint32_t i = 0; i < read->key_count; i++) {
         proto_put_bytes_always(&w, 1, read->keys[i]);
     }
     proto_put_uint(&w, 2, read->for_update);
-    return lc__txn_send(self, &w, mark) ? lc_txn_rows(self, out) : lc_txn_over(self, out);
+    return lc__txn_send(self, &w, mark) ? lc_txn_rows(self, out) : lc__txn_over(self, out);
 }
 
 enum status lc_txn_get(struct lc_txn *self, struct slice key, struct lc_reply *out) {
@@ -197,7 +197,7 @@ static void lc_txn_keep_use(struct lc_txn *self) {
 enum status lc_txn_scan(struct lc_txn *self, const struct lc_txn_scan *scan, struct lc_reply *out) {
     struct proto_writer w;
     if (!lc__txn_open(self, scan->reverse ? scan->end : scan->start) || !lc__txn_flush(self)) {
-        return lc_txn_over(self, out);
+        return lc__txn_over(self, out);
     }
     lc_txn_keep_use(self);
     self->scans++;
@@ -207,7 +207,7 @@ enum status lc_txn_scan(struct lc_txn *self, const struct lc_txn_scan *scan, str
     proto_put_uint(&w, 3, scan->limit);
     proto_put_uint(&w, 4, scan->reverse ? 1 : 0);
     const enum status st =
-        lc__txn_send(self, &w, mark) ? lc_txn_rows(self, out) : lc_txn_over(self, out);
+        lc__txn_send(self, &w, mark) ? lc_txn_rows(self, out) : lc__txn_over(self, out);
     self->scanned = out->result.row_count;
     return st;
 }
@@ -249,9 +249,10 @@ static uint64_t lc_written_bit(struct slice key) {
     return hash % LC_WRITTEN_BITS;
 }
 
-static void lc_txn_note_written(struct lc_txn *self, struct slice key) {
-    const uint64_t bit = lc_written_bit(key);
+enum status lc__txn_note_write(struct lc_txn *self, const struct lc_mutation *mutation) {
+    const uint64_t bit = lc_written_bit(mutation->key);
     self->written[bit / 8] |= (uint8_t)(1U << bit % 8);
+    return lc_txn_note_home(self, mutation);
 }
 
 bool lc__txn_has_written(const struct lc_txn *self, struct slice key) {
@@ -262,16 +263,15 @@ bool lc__txn_has_written(const struct lc_txn *self, struct slice key) {
 enum status lc_txn_write(struct lc_txn *self, const struct lc_mutation *mutations, uint32_t count) {
     struct proto_writer w;
     enum status st = STATUS_OK;
-    if (self->over) { return lc_txn_over(self, NULL); }
+    if (self->over) { return lc__txn_over(self, NULL); }
     for (uint32_t i = 0; i < count && st == STATUS_OK; i++) {
         proto_writer_init(&w, &self->writes);
         lc__put_mutation(&w, 1, &mutations[i]);
-        lc_txn_note_written(self, mutations[i].key);
-        st = w.status == STATUS_OK ? lc_txn_note_home(self, &mutations[i]) : w.status;
+        st = w.status == STATUS_OK ? lc__txn_note_write(self, &mutations[i]) : w.status;
         bool full = self->writes.size > LC_TXN_WRITES_SOFT_MAX;
         if (st == STATUS_OK && full &&
             (!lc__txn_open(self, mutations[i].key) || !lc__txn_flush(self))) {
-            return lc_txn_over(self, NULL);
+            return lc__txn_over(self, NULL);
         }
     }
     if (st != STATUS_OK) { lc__txn_fail_status(self, st, "the writes are too large"); }
@@ -325,7 +325,7 @@ static bool lc_txn_try_commit(struct lc_txn *self, const struct lc_condition *co
         return false;
     }
     memcpy(out->txn, self->id, LC_TXN_ID_SIZE);
-    lc_txn_note(self, out);
+    lc__txn_note(self, out);
     return true;
 }
 
@@ -339,7 +339,7 @@ enum status lc_txn_commit(struct lc_txn *self, const struct lc_condition *condit
     }
     // After a commit whose answer was lost, another call asks for the outcome again.
     if (self->over && !(self->failed && self->may_have_committed)) {
-        return lc_txn_over(self, out);
+        return lc__txn_over(self, out);
     }
     if (lc__conditions_have_unix_time(conditions, count)) {
         lc__txn_fail_status(self, STATUS_INVALID_ARGUMENT, LC_UNIX_TIME_TEXT);

@@ -19,6 +19,9 @@ enum lc_txn_request {
     LC_TXN_WRITE,
     LC_TXN_COMMIT,
     LC_TXN_ROLLBACK,
+    LC_TXN_DOC_GET,
+    LC_TXN_DOC_WRITE,
+    LC_TXN_DOC_FIND,
 };
 enum lc_txn_answer {
     LC_TXN_ERROR = 1,
@@ -27,6 +30,9 @@ enum lc_txn_answer {
     LC_TXN_WRITTEN,
     LC_TXN_COMMITTED,
     LC_TXN_ROLLED_BACK,
+    LC_TXN_DOCS_GOT,
+    LC_TXN_DOCS_WRITTEN,
+    LC_TXN_DOCS_FOUND,
 };
 
 // The tags of the four kinds of batches.
@@ -115,6 +121,12 @@ void lc__txn_hang_up(struct lc_txn *self);
 // --- txn.c ---
 // The key at which the outcome is kept.
 NODISCARD enum status lc__txn_set_home(struct lc_txn *self, struct slice key, bool is_range);
+// Copies the result that ended the transaction to `out`, which may be NULL. Returns its status.
+enum status lc__txn_over(const struct lc_txn *self, struct lc_reply *out);
+// Takes note of a node's answer.
+void lc__txn_note(struct lc_txn *self, const struct lc_result *result);
+// Takes note of a write, for the home and lc__txn_has_written.
+NODISCARD enum status lc__txn_note_write(struct lc_txn *self, const struct lc_mutation *mutation);
 // Ignores range deletions, and has rare false positives.
 bool lc__txn_has_written(const struct lc_txn *self, struct slice key);
 

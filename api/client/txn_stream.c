@@ -296,7 +296,7 @@ static uint32_t lc_txn_take(struct lc_txn *self, struct slice *out_body) {
     *out_body = SLICE_EMPTY;
     proto_reader_init(&r, self->response);
     while (proto_next(&r, &field)) {
-        if (field.number < LC_TXN_ERROR || field.number > LC_TXN_ROLLED_BACK) { continue; }
+        if (field.number < LC_TXN_ERROR || field.number > LC_TXN_DOCS_FOUND) { continue; }
         kind = field.number;
         bool scalar = kind == LC_TXN_WRITTEN || kind == LC_TXN_ROLLED_BACK;
         if (!scalar) { *out_body = proto_get_bytes(&r, &field); }

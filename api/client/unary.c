@@ -46,9 +46,17 @@ static void lc_unary_start(struct lc_client *self, struct lc_unary *unary) {
 }
 
 void lc__unary_send(struct lc_node *node, struct lc_request *request, uint64_t now_ns) {
-    static const enum lc_route routes[LC_KIND_COUNT] = {[LC_KIND_READ] = LC_ROUTE_READ,
-                                                        [LC_KIND_COMMIT] = LC_ROUTE_COMMIT,
-                                                        [LC_KIND_TXN_STATUS] = LC_ROUTE_TXN_STATUS};
+    static const enum lc_route routes[LC_KIND_COUNT] = {
+        [LC_KIND_READ] = LC_ROUTE_READ,
+        [LC_KIND_COMMIT] = LC_ROUTE_COMMIT,
+        [LC_KIND_TXN_STATUS] = LC_ROUTE_TXN_STATUS,
+        [LC_KIND_DOC_GET] = LC_ROUTE_DOC_GET,
+        [LC_KIND_DOC_WRITE] = LC_ROUTE_DOC_WRITE,
+        [LC_KIND_DOC_FIND] = LC_ROUTE_DOC_FIND,
+        [LC_KIND_INDEX_LIST] = LC_ROUTE_INDEX_LIST,
+        [LC_KIND_INDEX_CHANGE] = LC_ROUTE_INDEX_CHANGE,
+        [LC_KIND_INDEX_VERIFY] = LC_ROUTE_INDEX_VERIFY,
+    };
     struct lc_client *self = node->client;
     if (!lc__may_start(self)) { return; }  // lc_close ends it
     uint64_t left_ns = request->deadline_ns > now_ns ? request->deadline_ns - now_ns : 1;
@@ -71,7 +79,7 @@ static void lc_unary_failed(struct lc_unary *unary, struct lc_request *request) 
     if (error.status == STATUS_OK) { error.status = STATUS_UNAVAILABLE; }
     // Without a detail the status is not the node's word: a commit may have arrived.
     bool told = lc__was_told(&unary->ending) || error.too_large;
-    if (!told && request->kind == LC_KIND_COMMIT) { request->maybe_applied = true; }
+    if (!told && lc__kind_commits(request->kind)) { request->maybe_applied = true; }
     (void)pthread_mutex_lock(&self->mu);
     if (!told && request->node != NULL) { lc__node_failed(request->node, lc__now_ns()); }
     bool over = lc__attempt_ended(request, &error);

@@ -112,6 +112,12 @@ static enum status lc_waiter_end(struct lc_waiter *waiter, enum status started) 
     return waiter->reply->result.status;
 }
 
+enum status lc__wait(struct lc_client *self, const struct lc_start *start, struct lc_reply *out) {
+    struct lc_waiter waiter;
+    struct lc_call call = lc_waiter_init(&waiter, self, start->timeout_ms, out);
+    return lc_waiter_end(&waiter, start->start(self, start->ctx, &call));
+}
+
 enum status lc_read_wait(struct lc_client *self, const struct lc_read *read, uint32_t timeout_ms,
                          struct lc_reply *out) {
     if (lc__read_bypasses(read->consistency)) { return lc__bypass_reply(out); }
