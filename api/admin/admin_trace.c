@@ -29,6 +29,8 @@ static const char *reason_name(enum command_txn_reason reason) {
         [COMMAND_REASON_OTHER_REQUEST] = "OTHER_REQUEST",
         [COMMAND_REASON_SETTLED] = "SETTLED",
         [COMMAND_REASON_TYPE] = "TYPE",
+        [COMMAND_REASON_ASSUMPTION] = "ASSUMPTION",
+        [COMMAND_REASON_CUTOFF] = "CUTOFF",
     };
     static_assert(sizeof(names) / sizeof(names[0]) == COMMAND_REASON_COUNT, "all have names");
     return reason < COMMAND_REASON_COUNT ? names[reason] : "";

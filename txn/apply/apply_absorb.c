@@ -194,7 +194,7 @@ static void join_held(const struct pair *self) {
     held->checks.seen = hlc_smaller(held->checks.seen, right->checks.seen);
     held->checks.missed = hlc_larger(held->checks.missed, right->checks.missed);
     apply__journal_absorb(self->apply, self->left, self->right, self->now);
-    apply__fence_absorb(&held->fence, &right->fence);
+    apply__fence_absorb(&held->fence, &right->fence, self->now);
     apply__held_put(self->apply, self->left);
 }
 

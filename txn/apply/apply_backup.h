@@ -71,6 +71,7 @@ struct apply_shard;
 // PERMISSION_DENIED: another restore or run holds the shard. ABORTED_RETRY: the fence is raised,
 // but transactions are still prepared. The caller stores the fence.
 NODISCARD enum status apply__fence_order(struct apply_shard *shard, const struct log_entry *entry);
-void apply__fence_absorb(struct command_fence *left, const struct command_fence *right);
+void apply__fence_absorb(struct command_fence *left, const struct command_fence *right,
+                         struct hlc_ts now);
 // Drops the gaps that gc has passed.
 void apply__fence_trim(struct command_held *held);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// One commit, evaluated: dedupe, then locks, then reads, then conditions, then mutations.
+// One commit, evaluated: dedupe, locks, cutoff, reads, conditions, assumptions, then mutations.
 //
 // Order matters. The repeat of a commit must get its first outcome even though the state has moved
 // on, so the id is looked up before any condition. A blind put reads nothing but the outcome
@@ -14,10 +14,12 @@
 #include "dataplane/shard/shard_range.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "txn/apply/apply_backup.h"
+#include "txn/apply/apply_cutoff.h"
 #include "txn/apply/apply_home.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_range.h"
 #include "txn/command/command_act.h"
+#include "txn/command/command_completion.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_id.h"
 #include "txn/command/command_spans.h"
@@ -168,13 +170,15 @@ static void check_reads(struct evaluation *self, struct command_commit_reader *r
                                : key_has_newer(self, read.start, reader->snapshot, &newer));
         if (!stale) { continue; }
         verdict->status = STATUS_ABORTED_RETRY;
+        verdict->conflict = COMMAND_REASON_READ;
         verdict->key = read.start;
         verdict->newer = newer;
     }
     mem_free(pieces);
 }
 
-static void check_conditions(struct evaluation *self, struct command_commit_reader *reader) {
+static void check_conditions(struct evaluation *self, struct command_commit_reader *reader,
+                             uint32_t assumption_count) {
     struct apply__verdict *verdict = self->verdict;
     for (uint32_t i = 0; i < reader->condition_count; i++) {
         struct command_condition condition;
@@ -185,8 +189,32 @@ static void check_conditions(struct evaluation *self, struct command_commit_read
             !apply_lookups_missed(self->apply)) {
             verdict->status = STATUS_CONDITION_FAILED;
             verdict->failed_condition = i;
+            if (i + assumption_count < reader->condition_count) { continue; }
+            verdict->status = STATUS_ABORTED_RETRY;
+            verdict->conflict = COMMAND_REASON_ASSUMPTION;
+            verdict->key = condition.key;
         }
     }
+}
+
+// Returns false if the cutoff refuses the commit, which ends the entry's reads.
+static bool check_cutoff(struct evaluation *self, struct slice commit, struct hlc_ts schema_at) {
+    const struct command_fence *fence = &self->shard->held.fence;
+    if (fence->cutoff.v == 0 && schema_at.v == 0) { return true; }
+    const struct hlc_ts cutoff = apply_cutoff_refusal(fence, commit, schema_at, self->now);
+    if (cutoff.v == 0) { return true; }
+    if (!apply__reads_end(self->apply)) {
+        self->verdict->status = STATUS_NOT_CACHED;
+        return false;
+    }
+    *self->verdict = (struct apply__verdict){
+        .status = STATUS_ABORTED_RETRY, .conflict = COMMAND_REASON_CUTOFF, .newer = cutoff};
+    if (fence->cutoff.v == 0) {
+        struct apply_shard *shard = apply__shard(self->apply, self->shard->id);
+        shard->held.fence.cutoff = self->now;
+        apply__held_put(self->apply, shard);
+    }
+    return false;
 }
 
 // Counts what the range deletes would delete. The reader's copy is walked: the mutations are taken
@@ -283,6 +311,16 @@ static struct mvcc_version version_of(const struct command_mutation *mutation, s
     return (struct mvcc_version){.ts = ts, .prepared = prepared, .kind = MVCC_DELETE};
 }
 
+// The range may have held a whole collection.
+static void invalidate_schemas(struct apply *self, const struct command_mutation *range,
+                               struct hlc_ts ts) {
+    struct apply_shard *shard = apply__shard(self, self->applying);
+    if (apply_cutoff_concerns(range->key, range->value) &&
+        apply_cutoff_invalidate(&shard->held.fence, ts)) {
+        apply__held_put(self, shard);
+    }
+}
+
 static void mutate(struct apply *self, const struct command_mutation *mutation, struct hlc_ts ts,
                    struct hlc_ts prepared) {
     struct mvcc_version version = version_of(mutation, ts, prepared);
@@ -299,6 +337,7 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
         break;
     case COMMAND_DELETE_RANGE:
         delete_keys(self, keys_of(self, mutation, ts), ts, prepared);
+        invalidate_schemas(self, mutation, ts);
         return;
     case COMMAND_MERGE:
         apply__merge(self, mutation, ts, prepared);
@@ -358,8 +397,10 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
     ASSERT(st == STATUS_OK);
     *out = (struct apply__verdict){.status = STATUS_OK};
     struct evaluation evaluation = {self, shard, now, .verdict = out};
+    const struct command_completion completion = command_completion_of(commit);
+    if (!check_cutoff(&evaluation, commit, completion.schema_at)) { return; }
     check_reads(&evaluation, &reader);
-    check_conditions(&evaluation, &reader);
+    check_conditions(&evaluation, &reader, completion.assumption_count);
     if (out->status == STATUS_OK) { check_ranges(&evaluation, reader); }
     if (out->status == STATUS_OK) { check_mutations(&evaluation, reader); }
     // The shard's first counter share makes the writes after it read their keys.
@@ -435,6 +476,12 @@ struct one_phase {
 // Outcomes of entries without a name are known by the bytes. An entry without one may also repeat
 // one that had it: leaders hear of the cluster's version one after the other.
 static bool is_of_request(const struct command_outcome *outcome, const struct one_phase *request) {
+    const struct command_completion completion = command_completion_of(request->commit);
+    if (completion.has_hashes) {
+        // Only the gateway has the request, which it needs to check a restored outcome.
+        return outcome->origin.keyspace != 0 || outcome->request_hash == completion.request_hash ||
+               outcome->request_hash == completion.sent_hash;
+    }
     if (outcome->origin.keyspace != 0) {
         return command_origin_matches(&outcome->origin, request->commit, outcome->request_hash);
     }
@@ -500,6 +547,22 @@ static bool is_locked(struct apply *self, const struct apply_shard *shard, struc
     return true;
 }
 
+static void give_conflict(struct apply *self, const struct apply_shard *shard,
+                          const struct txn_id *txn, const struct apply__verdict *verdict,
+                          struct apply_result *out) {
+    MARK("apply.commit_stale");
+    const struct command_txn_answer answer = {.state = COMMAND_TXN_NONE,
+                                              .reason = verdict->conflict,
+                                              .timestamp = verdict->newer,
+                                              .failed_condition = verdict->failed_condition,
+                                              .key = verdict->key};
+    trace_commit(self, shard, txn,
+                 (struct trace_event){.state = COMMAND_TXN_ABORTED,
+                                      .reason = (uint8_t)verdict->conflict,
+                                      .value = verdict->newer.v});
+    give_retry(self, &answer, out);
+}
+
 static enum command_txn_reason reason_of(enum status verdict) {
     if (verdict == STATUS_CONDITION_FAILED) { return COMMAND_REASON_CONDITION; }
     if (verdict == STATUS_RESOURCE_EXHAUSTED) { return COMMAND_REASON_TOO_MANY; }
@@ -545,17 +608,14 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
         return;
     }
     if (verdict.status == STATUS_ABORTED_RETRY) {
-        MARK("apply.commit_stale");
-        const struct command_txn_answer answer = {.state = COMMAND_TXN_NONE,
-                                                  .reason = COMMAND_REASON_READ,
-                                                  .timestamp = verdict.newer,
-                                                  .key = verdict.key};
-        trace_commit(self, shard, &reader.txn,
-                     (struct trace_event){.state = COMMAND_TXN_ABORTED,
-                                          .reason = COMMAND_REASON_READ,
-                                          .value = verdict.newer.v});
-        give_retry(self, &answer, out);
+        give_conflict(self, shard, &reader.txn, &verdict, out);
         return;
+    }
+    const struct command_completion completion = command_completion_of(request.commit);
+    if (completion.has_hashes) { request.name = completion.request_hash; }
+    if (verdict.status == STATUS_CONDITION_FAILED) {
+        verdict.failed_condition = command_completion_position(&completion, reader.condition_count,
+                                                               verdict.failed_condition);
     }
     if (verdict.status == STATUS_OK) {
         apply__mutate(self, shard, request.commit, entry->timestamp, entry->timestamp);

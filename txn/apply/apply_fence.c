@@ -3,6 +3,7 @@
 // order may arrive late or twice.
 #include "dataplane/shard/shard_home.h"
 #include "txn/apply/apply_backup.h"
+#include "txn/apply/apply_cutoff.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>
@@ -65,6 +66,7 @@ static enum status advance(struct apply_shard *shard, const struct command_fence
     }
     if (order->action != COMMAND_FENCE_LIFT) { return STATUS_OK; }
     fence->raised = false;
+    (void)apply_cutoff_invalidate(fence, fence->reopened);
     // No restore writes to a fenced home, so all of its snapshots stay valid.
     if (!shard_key_is_in_home(bytes_slice(shard->range_start))) {
         add_gap(fence, (struct command_gap){fence->frozen, fence->reopened});
@@ -81,12 +83,17 @@ static void set_seal(struct command_fence *fence, bool sealed, uint64_t version)
 }
 
 // The right shard was not fenced, so it is never ahead in a restore that the left one has not seen.
-void apply__fence_absorb(struct command_fence *left, const struct command_fence *right) {
+void apply__fence_absorb(struct command_fence *left, const struct command_fence *right,
+                         struct hlc_ts now) {
     set_seal(left, right->sealed, right->seal_version);
     left->created = hlc_larger(left->created, right->created);
     if (right->topics_version > left->topics_version) {
         left->topics_version = right->topics_version;
     }
+    // A side without a cutoff has not noted its range deletes and restores.
+    const bool has_one = (left->cutoff.v == 0) != (right->cutoff.v == 0);
+    left->cutoff = hlc_larger(left->cutoff, right->cutoff);
+    if (has_one) { (void)apply_cutoff_invalidate(left, now); }
 }
 
 enum status apply__fence_order(struct apply_shard *shard, const struct log_entry *entry) {
@@ -112,6 +119,10 @@ enum status apply__fence_order(struct apply_shard *shard, const struct log_entry
     case COMMAND_FENCE_TOPICS:
         if (order.version > fence->topics_version) { fence->topics_version = order.version; }
         break;
+    case COMMAND_FENCE_CUTOFF:
+        if (fence->cutoff.v == 0) { fence->cutoff = entry->timestamp; }
+        (void)apply_cutoff_invalidate(fence, order.at);
+        return apply_cutoff_waits(shard->locks, order.at) ? STATUS_ABORTED_RETRY : STATUS_OK;
     case COMMAND_FENCE_ACTION_COUNT:
         break;
     }

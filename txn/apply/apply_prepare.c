@@ -129,7 +129,8 @@ static enum status evaluate(struct apply *self, struct apply_shard *shard,
     }
     if (verdict.status == STATUS_ABORTED_RETRY) {
         MARK("apply.prepare_stale");
-        out->reason = COMMAND_REASON_READ;
+        out->reason = verdict.conflict;
+        out->failed_condition = verdict.failed_condition;
         out->key = verdict.key;
         out->timestamp = verdict.newer;
     } else if (verdict.status == STATUS_FAILED_PRECONDITION || is_bound(prepare, &verdict)) {

@@ -4,6 +4,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_cutoff.h"
 #include "txn/apply/apply_range.h"
 
 struct aborts {
@@ -46,7 +47,8 @@ enum status apply__reshape(struct apply *self, struct apply_shard *shard,
     if (trims) { apply__erase(self, reshape->end, held.end); }
     apply__forget_stage(self, shard);
     apply__range_set(self, shard, &(struct shard_range){reshape->epoch, held.start, reshape->end});
-    if (shard->held.ceded) {
+    // The lost entries may have raised the cutoff.
+    if (apply_cutoff_invalidate(&shard->held.fence, now) || shard->held.ceded) {
         shard->held.ceded = false;
         apply__held_store(self, shard, HLC_ZERO);
     }

@@ -7,8 +7,8 @@
 // What stands in brackets about reads is there in format 2, which has at least one.
 // The format byte is there because these bytes lie in logs that outlive a release.
 // The commit of a restore begins with u8 format | u32 restore | u64 run.
-// A trace (command_trace.c), a stamp (command_stamp.c) and a registration (command_id.c) may
-// precede it. Readers skip them.
+// A trace (command_trace.c), a stamp (command_stamp.c), a registration (command_id.c) and a
+// completion (command_completion.c) may precede it. Readers skip them.
 //
 // Disjointness of the mutations is checked by sorting pointers: 10^4 operations are some 10^5
 // comparisons. A hash would find equal keys as fast, but not a key inside a range.
@@ -62,8 +62,8 @@ static bool condition_has_timestamp(enum command_condition_kind kind) {
            kind == COMMAND_COMMIT_BEFORE;
 }
 
-static enum status condition_check(const struct command_condition *self, uint32_t position,
-                                   struct err *err) {
+enum status command__condition_check(const struct command_condition *self, uint32_t position,
+                                     struct err *err) {
     if (self->kind < COMMAND_EXISTS || self->kind >= COMMAND_CONDITION_KIND_COUNT) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "condition %u: unknown kind %u", position,
                        (unsigned)self->kind);
@@ -256,7 +256,7 @@ static enum status operations_check(const struct command_commit *self, size_t *o
         size += slice_size(self->reads[i].start) + slice_size(self->reads[i].end);
     }
     for (uint32_t i = 0; i < self->condition_count; i++) {
-        const enum status st = condition_check(&self->conditions[i], i, err);
+        const enum status st = command__condition_check(&self->conditions[i], i, err);
         if (st != STATUS_OK) { return st; }
         size += condition_size(&self->conditions[i]);
     }
@@ -340,7 +340,7 @@ static void mutation_encode(struct codec_writer *w, const struct command_mutatio
     }
 }
 
-void command_commit_encode(struct codec_writer *w, const struct command_commit *self) {
+void command__head_encode(struct codec_writer *w, const struct command_commit *self) {
     ASSERT(!txn_id_is_zero(self->txn));
     if (self->restore.id != 0) {
         codec_put_u8(w, RESTORE_FORMAT);
@@ -355,6 +355,9 @@ void command_commit_encode(struct codec_writer *w, const struct command_commit *
     }
     codec_put_varint(w, self->condition_count);
     codec_put_varint(w, self->mutation_count);
+}
+
+void command__checks_encode(struct codec_writer *w, const struct command_commit *self) {
     for (uint32_t i = 0; i < self->read_count; i++) {
         codec_put_slice(w, self->reads[i].start);
         codec_put_slice(w, self->reads[i].end);
@@ -362,9 +365,18 @@ void command_commit_encode(struct codec_writer *w, const struct command_commit *
     for (uint32_t i = 0; i < self->condition_count; i++) {
         condition_encode(w, &self->conditions[i]);
     }
+}
+
+void command__mutations_encode(struct codec_writer *w, const struct command_commit *self) {
     for (uint32_t i = 0; i < self->mutation_count; i++) {
         mutation_encode(w, &self->mutations[i]);
     }
+}
+
+void command_commit_encode(struct codec_writer *w, const struct command_commit *self) {
+    command__head_encode(w, self);
+    command__checks_encode(w, self);
+    command__mutations_encode(w, self);
 }
 
 bool command_commit_has_reads(struct slice encoded) {
@@ -458,7 +470,7 @@ enum status command_commit_next_condition(struct command_commit_reader *self,
     self->conditions_left--;
     const enum status st = operation_end(self);
     if (st != STATUS_OK) { return st; }
-    ASSERT_SLOW(condition_check(&condition, 0, NULL) == STATUS_OK);
+    ASSERT_SLOW(command__condition_check(&condition, 0, NULL) == STATUS_OK);
     *out = condition;
     return STATUS_OK;
 }
@@ -522,6 +534,10 @@ bool command_commit_each(struct command_commit_reader *self, struct command_muta
 enum status command_commit_verify(struct slice encoded) {
     struct command_commit_reader reader;
     enum status st = command_commit_open(&reader, encoded);
+    if (command__may_have_prefix(encoded) &&
+        command_completion_of(encoded).assumption_count > reader.condition_count) {
+        return STATUS_CORRUPT;
+    }
     for (uint32_t i = 0; st == STATUS_OK && i < reader.read_count; i++) {
         struct command_span read;
         st = command_commit_next_read(&reader, &read);
@@ -707,7 +723,7 @@ enum status command_outcome_decode(struct codec_reader *r, struct command_outcom
     outcome.status = command__get_status(r, &outcome.counters);
     outcome.timestamp.v = codec_get_u64(r);
     const uint64_t failed = codec_get_varint(r);
-    if (failed >= COMMAND_OPS_MAX) { codec_fail(r); }
+    if (!command_is_valid_failure(failed)) { codec_fail(r); }
     outcome.failed_condition = (uint32_t)failed;
     outcome.request_hash = codec_get_u64(r);
     if (r->status == STATUS_OK) { *out = outcome; }

@@ -40,9 +40,9 @@ static inline void command_stamp_encode(struct codec_writer *w, const struct com
 }
 // Returns the bytes of a commit's stamp; empty = none.
 struct slice command_stamp_of(struct slice commit);
-// Returns the commit without its trace, stamp and registration (command_id.h).
+// Returns the commit without its trace, stamp, registration and completion.
 struct slice command_commit_bare(struct slice commit);
-// Returns the size of its stamp and registration, which count toward no limit.
+// Returns the size of its stamp, registration and completion, which count toward no limit.
 size_t command_commit_extra_size(struct slice commit);
 // Whether the commit, with its trace, exceeds SHARD_COMMIT_SIZE_MAX.
 static inline bool command_commit_is_too_large(struct slice commit) {

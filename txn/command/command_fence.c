@@ -7,6 +7,7 @@
 #include <string.h>
 
 enum { ORDER_FORMAT = 0x32, FENCE_FORMAT = 0x7f };  // 0x30 is a SPLIT, 0x31 a restore's commit
+enum { HAS_CUTOFF = 0x80 };  // in the count of gaps, which the cutoff then follows
 
 static void get_note(struct codec_reader *r, struct command_note *out) {
     const struct slice note = codec_get_slice(r, sizeof(out->data));
@@ -48,7 +49,7 @@ enum status command_fence_order_decode(struct slice encoded, struct command_fenc
 
 bool command_fence_is_used(const struct command_fence *self) {
     return self->restore.id != 0 || self->seal_version != 0 || self->created.v != 0 ||
-           self->topics_version != 0;
+           self->topics_version != 0 || self->cutoff.v != 0;
 }
 
 void command_fence_encode(struct codec_writer *w, const struct command_fence *self) {
@@ -66,7 +67,8 @@ void command_fence_encode(struct codec_writer *w, const struct command_fence *se
     codec_put_u64(w, self->seal_version);
     codec_put_u64(w, self->created.v);
     codec_put_varint(w, self->topics_version);
-    codec_put_u8(w, (uint8_t)self->gap_count);
+    codec_put_u8(w, (uint8_t)(self->gap_count | (self->cutoff.v != 0 ? HAS_CUTOFF : 0)));
+    if (self->cutoff.v != 0) { codec_put_u64(w, self->cutoff.v); }
     for (uint32_t i = 0; i < self->gap_count; i++) {
         codec_put_u64(w, self->gaps[i].after.v);
         codec_put_u64(w, self->gaps[i].before.v);
@@ -90,7 +92,13 @@ void command_fence_decode(struct codec_reader *r, struct command_fence *out) {
     out->seal_version = codec_get_u64(r);
     out->created.v = codec_get_u64(r);
     out->topics_version = codec_get_varint(r);
-    out->gap_count = command__get_enum(r, 0, COMMAND_GAPS_MAX + 1);
+    const uint8_t count = codec_get_u8(r);
+    out->gap_count = count % HAS_CUTOFF;
+    if (count >= HAS_CUTOFF) { out->cutoff.v = codec_get_u64(r); }
+    if (out->gap_count > COMMAND_GAPS_MAX || (count >= HAS_CUTOFF && out->cutoff.v == 0)) {
+        out->gap_count = 0;
+        codec_fail(r);
+    }
     for (uint32_t i = 0; i < out->gap_count; i++) {
         out->gaps[i].after.v = codec_get_u64(r);
         out->gaps[i].before.v = codec_get_u64(r);

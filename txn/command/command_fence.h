@@ -10,6 +10,8 @@
 #include "txn/command/command.h"
 
 enum { COMMAND_GAPS_MAX = 16, COMMAND_NOTE_SIZE_MAX = 64, COMMAND_FENCE_ORDER_SIZE_MAX = 128 };
+// How far a schema change sets the cutoff ahead of its clock.
+#define COMMAND_CUTOFF_LEAD_US UINT64_C(10000000)
 
 // Both enums are stored by value: append only.
 enum command_fence_action {
@@ -21,6 +23,7 @@ enum command_fence_action {
     COMMAND_FENCE_UNSEAL,
     COMMAND_FENCE_CREATED,  // `at` is `created`
     COMMAND_FENCE_TOPICS,   // `version` is `topics_version`
+    COMMAND_FENCE_CUTOFF,   // `at` is `cutoff`; zero only makes sure that there is one
     COMMAND_FENCE_ACTION_COUNT
 };
 
@@ -81,6 +84,7 @@ struct command_fence {
     struct hlc_ts created;  // only for a reused name; or the floor of a restored keyspace
 
     uint64_t topics_version;  // a leader with an older catalog adds no outbox messages
+    struct hlc_ts cutoff;     // a lower `schema_at` is refused; zero = none yet
 
     uint32_t gap_count;
     struct command_gap gaps[COMMAND_GAPS_MAX];  // oldest first

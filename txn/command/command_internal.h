@@ -7,6 +7,7 @@
 #pragma once
 
 #include "txn/command/command.h"
+#include "txn/command/command_completion.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_id.h"
 
@@ -47,6 +48,16 @@ static inline bool command__may_have_prefix(struct slice commit) {
 struct slice command__after_stamp(struct slice commit);
 // Returns the size of the registration with which the bytes begin; 0 = there is none.
 size_t command__registration_decode(struct slice bytes, struct command_registration *out);
+struct slice command__after_registration(struct slice commit);
+// Returns the size of the completion with which the bytes begin; 0 = there is none.
+size_t command__completion_decode(struct slice bytes, struct command_completion *out);
+
+// The pieces of command_commit_encode: the counts, the reads and conditions, and the mutations.
+void command__head_encode(struct codec_writer *w, const struct command_commit *self);
+void command__checks_encode(struct codec_writer *w, const struct command_commit *self);
+void command__mutations_encode(struct codec_writer *w, const struct command_commit *self);
+NODISCARD enum status command__condition_check(const struct command_condition *self,
+                                               uint32_t position, struct err *err);
 
 // Writes nothing for a put that never ends.
 void command__expiry_encode(struct codec_writer *w, struct command_expiry self);

@@ -51,10 +51,16 @@ struct slice command__after_stamp(struct slice commit) {
     return slice_make(rest.data + size, rest.size - size);
 }
 
-// Not inlined, so that a commit without a prefix needs no stack frame.
-__attribute__((noinline)) static struct slice skip_prefix(struct slice commit) {
+struct slice command__after_registration(struct slice commit) {
     const struct slice rest = command__after_stamp(commit);
     const size_t size = command__registration_decode(rest, &(struct command_registration){0});
+    return slice_make(rest.data + size, rest.size - size);
+}
+
+// Not inlined, so that a commit without a prefix needs no stack frame.
+__attribute__((noinline)) static struct slice skip_prefix(struct slice commit) {
+    const struct slice rest = command__after_registration(commit);
+    const size_t size = command__completion_decode(rest, &(struct command_completion){0});
     return slice_make(rest.data + size, rest.size - size);
 }
 

@@ -253,7 +253,9 @@ enum status command_resolve_next(struct command_resolve_reader *self,
     if (txn_id_is_zero(item.txn) || (item.attempt.number == 0 && !settles) || !commit_ok) {
         codec_fail(r);
     }
-    if (item.outcome != STATUS_OK && item.failed_condition >= COMMAND_OPS_MAX) { codec_fail(r); }
+    if (item.outcome != STATUS_OK && !command_is_valid_failure(item.failed_condition)) {
+        codec_fail(r);
+    }
     const enum status st = self->left == 0 ? codec_finish(r) : r->status;
     if (st == STATUS_OK) { *out = item; }
     return st;

@@ -149,6 +149,8 @@ enum command_txn_reason {
     // key: a merge met a value of another type, or one that is full. With failed_condition it goes
     // beyond its bound, and that is one more than its place behind the part's conditions.
     COMMAND_REASON_TYPE,
+    COMMAND_REASON_ASSUMPTION,  // key; failed_condition: its place among the conditions
+    COMMAND_REASON_CUTOFF,      // timestamp: the lowest `schema_at` to try next
     COMMAND_REASON_COUNT
 };
 

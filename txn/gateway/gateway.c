@@ -12,6 +12,7 @@
 //   gateway_rate.c   calls that wait for their keyspace's rate limit
 //   gateway_claim.c  keys that interactive transactions claim
 //   gateway_settle.c ids that are to be aborted if no shard knows them
+//   gateway_cutoff.c cutoffs for schema changes, with gateway_attempt.c
 //   gateway_forget.c watermarks, with gateway_forget_legacy.c
 //   gateway_home.c   what an active-active keyspace refuses
 //   gateway_stock.c  commits that may have to borrow stock rights
@@ -20,6 +21,7 @@
 #include "txn/gateway/gateway.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -72,6 +74,7 @@ void gateway_destroy(struct gateway *self) {
     gateway__queue_close(self);
     gateway__admit_close(self);
     gateway__settle_close(self);
+    gateway__raising_close(self);
     gateway__forget_close(self);
     for (uint32_t i = 0; i < self->txn_count; i++) {
         gateway__txn_close(self->txns[i]);
@@ -207,6 +210,9 @@ void gateway__start(struct gateway *self, struct router_call *call) {
         gateway__end_call(call, STATUS_CANCELLED, "the node is stopping");
     } else if (too_new != NULL) {
         gateway__end_call(call, STATUS_INVALID_ARGUMENT, too_new);
+    } else if (call->kind == COMMAND_COMMIT && command_has_completion(call->payload) &&
+               !env_has_version(self->config.env, CLUSTER_VERSION_COLLECTIONS)) {
+        gateway__end_call(call, STATUS_FAILED_PRECONDITION, GATEWAY_COLLECTIONS_TEXT);
     } else if (is_kept_out(self, call) || is_taken_as_strict(self, call)) {
         // Ended, or started again later.
     } else if (call->kind == COMMAND_RESOLVE) {
@@ -228,6 +234,8 @@ void gateway_cancel(struct gateway *self, struct router_call *call) {
         gateway__end_call(call, STATUS_CANCELLED, "");
     } else if (call->id == GATEWAY_ID_SETTLE) {
         gateway__settle_cancel(self, call);
+    } else if (call->id == GATEWAY_ID_CUTOFF) {
+        gateway__raising_cancel(self, call);
     } else if (call->id == GATEWAY_ID_SALE) {
         gateway__sale_cancel(self, call);
     } else if (call->id == GATEWAY_ID_STRICT) {

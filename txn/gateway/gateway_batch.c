@@ -117,7 +117,7 @@ static enum command_decision decision_of(enum coordinator_send send) {
 }
 
 // The place of a condition in the request, from its place in the part of a participant.
-static uint32_t condition_place(const struct gateway_txn *txn) {
+uint32_t gateway__condition_place(const struct gateway_txn *txn) {
     uint32_t left = txn->coordinator.why.failed_condition;
     for (size_t i = 0; i < txn->condition_parts.size; i++) {
         if (txn->condition_parts.data[i] != txn->coordinator.why_participant) { continue; }
@@ -132,7 +132,8 @@ static void put_outcome(const struct gateway_txn *txn, struct command_resolution
     const struct command_txn_answer *why = &txn->coordinator.why;
     if (why->reason == COMMAND_REASON_CONDITION) {
         out->outcome = STATUS_CONDITION_FAILED;
-        out->failed_condition = condition_place(txn);
+        out->failed_condition =
+            txn->completion.rejects ? txn->completion.rejection : gateway__condition_place(txn);
     } else if (why->reason == COMMAND_REASON_TOO_MANY) {
         out->outcome = STATUS_RESOURCE_EXHAUSTED;
     } else if (why->failed_condition == 0) {

@@ -76,6 +76,7 @@ struct gateway_txn {
     uint64_t user;  // as in command_outcome
     uint64_t sent_hash;
     bool relays;  // see command_prepare
+    struct command_completion completion;
     struct coordinator coordinator;
     struct coordinator_participant *participants;
     struct gateway_member *members;
@@ -339,6 +340,14 @@ void gateway__settle_close(struct gateway *self);
 
 // --- All of it ---
 
+// A shard that is known to have a cutoff.
+enum { GATEWAY_GUARDS = 256 };
+struct gateway_guard {
+    struct shard_id shard;
+    uint64_t epoch;
+    uint64_t until_ns;
+};
+
 struct gateway {
     struct gateway_config config;
     struct gateway_split split;
@@ -362,6 +371,8 @@ struct gateway {
     struct gateway_batch *batches_sent;
     struct gateway_admit admit;
     struct gateway_settling *settling;
+    struct gateway_raising *raising;
+    struct gateway_guard guards[GATEWAY_GUARDS];  // by shard id
     struct gateway_sale *sales;
     struct gateway_forget *forget;  // NULL = no record is waiting
     struct gateway_full_shard *full_shards;
@@ -382,10 +393,18 @@ struct gateway {
 #define GATEWAY_ID_SETTLE (UINT64_C(1) << 60)
 #define GATEWAY_ID_QUEUE  (UINT64_C(1) << 59)
 #define GATEWAY_ID_SALE   (UINT64_C(1) << 58)
+#define GATEWAY_ID_CUTOFF (UINT64_C(1) << 56)
 
 // gateway_home.c: checks and starts a commit in a home.
 void gateway__home_start(struct gateway *self, struct router_call *call);
 uint16_t gateway__frozen_homes(const struct gateway *self, struct slice key);  // as in shard_homes
+// gateway_cutoff.c: calls that raise cutoffs.
+#define GATEWAY_COLLECTIONS_TEXT \
+    "collections require cluster version 14: run `lightcone cluster upgrade`"
+void gateway__raising_cancel(struct gateway *self, const struct router_call *call);
+void gateway__raising_close(struct gateway *self);
+// gateway_batch.c: returns the place in the request of the condition that has ended the attempt.
+uint32_t gateway__condition_place(const struct gateway_txn *txn);
 // gateway_stock.c: commits that change stocks.
 void gateway__sale_start(struct gateway *self, struct router_call *call);
 void gateway__sale_cancel(struct gateway *self, struct router_call *call);

@@ -38,6 +38,10 @@ void gateway__keys_collect(struct gateway_key_set *set, struct command_commit_re
         if (command_commit_next_read(reader, &read) != STATUS_OK) { return; }
         if (read.end.size == 0) { add(set, read.start, GATEWAY_KEY_READ)->is_read = true; }
     }
+    for (uint32_t i = 0; i < reader->condition_count; i++) {
+        struct command_condition assumption;
+        if (command_commit_next_condition(reader, &assumption) != STATUS_OK) { return; }
+    }
     for (uint32_t i = 0; i < reader->mutation_count; i++) {
         struct command_mutation write;
         if (command_commit_next_mutation(reader, &write) != STATUS_OK) { return; }

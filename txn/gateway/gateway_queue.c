@@ -328,8 +328,10 @@ static void on_done(struct router_call *call, const struct router_result *result
 static bool is_eligible(const struct router_call *call, struct command_commit_reader *out_reader) {
     if (call->ticket != NULL || call->maybe_applied) { return false; }
     if (call->holds_claims) { return false; }
+    const struct command_completion completion = command_completion_of(call->payload);
     return command_commit_open(out_reader, call->payload) == STATUS_OK &&
-           out_reader->restore.id == 0 && out_reader->condition_count == 0 &&
+           out_reader->restore.id == 0 && !completion.moves_home &&
+           out_reader->condition_count == completion.assumption_count &&
            out_reader->read_count + out_reader->mutation_count <= OPS_MAX;
 }
 

@@ -148,6 +148,8 @@ static enum status walk_condition(struct walk *walk, uint32_t position,
     if (walk->placing) {
         self->conditions[part->condition_at + part->condition_count] = *condition;
         self->condition_parts[position] = (uint8_t)(part - self->parts);
+        part->assumption_count +=
+            position + self->completion.assumption_count >= self->condition_total;
     }
     part->condition_count++;
     return STATUS_OK;
@@ -179,6 +181,7 @@ static enum status walk_id_key(struct walk *walk) {
 // The home is the first part that the counting walk makes of writes, else of emits and consumes,
 // else of conditions, else of reads; it is put first afterwards.
 struct homes {
+    struct slice moved;
     struct slice read;
     struct slice condition;
     struct slice effect;
@@ -186,7 +189,8 @@ struct homes {
 };
 
 static struct slice home_key(const struct homes *homes) {
-    return homes->mutation.size > 0    ? homes->mutation
+    return homes->moved.size > 0       ? homes->moved
+           : homes->mutation.size > 0  ? homes->mutation
            : homes->effect.size > 0    ? homes->effect
            : homes->condition.size > 0 ? homes->condition
                                        : homes->read;
@@ -211,6 +215,7 @@ static enum status walk_all(struct walk *walk, struct slice encoded, struct home
         st = command_commit_next_condition(&reader, &condition);
         if (st == STATUS_OK) { st = walk_condition(walk, i, &condition); }
         if (i == 0) { homes->condition = condition.key; }
+        if (self->completion.moves_home) { homes->moved = condition.key; }
     }
     for (uint32_t i = 0; st == STATUS_OK && i < reader.mutation_count; i++) {
         struct command_mutation mutation = {0};
@@ -290,6 +295,7 @@ enum status gateway_split_commit(struct gateway_split *self, const struct shard_
     self->part_count = 0;
     self->last = 0;
     self->registration = command_registration_of(encoded);
+    self->completion = command_completion_of(encoded);
     struct homes homes = {0};
     struct walk walk = {.split = self, .map = map, .err = err};
     enum status st = walk_all(&walk, encoded, &homes);
@@ -338,5 +344,10 @@ void gateway_split_encode(const struct gateway_split *self, uint32_t i, struct c
     command_trace_encode(w, &self->trace, &commit);
     codec_put_raw(w, self->stamp);
     command_registration_encode(w, &registration);
+    // The prepare has the hashes. A part that writes nothing cannot leave an index wrong.
+    command_completion_encode(
+        w, &(struct command_completion){
+               .schema_at = part->mutation_count > 0 ? self->completion.schema_at : HLC_ZERO,
+               .assumption_count = part->assumption_count});
     command_commit_encode(w, &commit);
 }

@@ -3,7 +3,7 @@
 // Invariants: every operation lies in exactly one part, spans cut at the borders of shards; parts
 //             keep the order of the request; part 0 is the home: the shard of the first mutation,
 //             else of the first condition, else of the first read. The shard of an ID key has a
-//             part even if it has no operation.
+//             part even if it has no operation. A completion may name another home.
 // Ownership:  the arrays are the split's and live until the next split; slices are views into the
 //             commit and the map.
 // Thread:     confined to its owner.
@@ -12,6 +12,7 @@
 #pragma once
 
 #include "dataplane/shard/shard_map.h"
+#include "txn/command/command_completion.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_id.h"
 #include "txn/command/command_txn.h"
@@ -29,6 +30,7 @@ struct gateway_part {
     uint32_t read_count;
     uint32_t condition_at;
     uint32_t condition_count;
+    uint32_t assumption_count;  // among the conditions
     uint32_t mutation_at;
     uint32_t mutation_count;
 };
@@ -41,6 +43,7 @@ struct gateway_split {
     struct slice stamp;                        // the same
     struct command_registration registration;  // the same, but only one part gets its key
     struct shard_id id_shard;                  // that holds this key
+    struct command_completion completion;      // each part gets what concerns it
     uint32_t part_count;
     struct gateway_part parts[COMMAND_PARTICIPANTS_MAX];
     // Grouped by part.

@@ -99,6 +99,9 @@ static void end_conflict(struct gateway_txn *txn, const char *text) {
     struct command_txn_answer answer = txn->coordinator.why;
     answer.key = buf_slice(&txn->why_key);
     answer.has_outcome = false;
+    if (answer.reason == COMMAND_REASON_ASSUMPTION) {
+        answer.failed_condition = gateway__condition_place(txn);
+    }
     struct codec_writer w = codec_rewrite(&self->told);
     command_txn_answer_encode(&w, &answer);
     const struct router_result result = {.status = STATUS_ABORTED_RETRY,
@@ -122,7 +125,9 @@ static void tell_committed(struct gateway_txn *txn) {
 static bool is_of_request(const struct gateway_txn *txn, const struct command_outcome *outcome) {
     const uint64_t hash = outcome->request_hash;
     if (outcome->origin.keyspace != 0) {
-        return command_origin_matches(&outcome->origin, txn->call->payload, hash);
+        // gateway_attempt_result checks a completed commit.
+        return txn->completion.has_hashes ||
+               command_origin_matches(&outcome->origin, txn->call->payload, hash);
     }
     return hash == txn->request_hash || hash == txn->sent_hash;
 }
@@ -143,8 +148,10 @@ static const char *conflict_text(const struct gateway_txn *txn, char out[GATEWAY
     char key[GATEWAY_KEY_TEXT_SIZE];
     gateway__key_text(buf_slice(&txn->why_key), key);
     const enum command_txn_reason reason = txn->coordinator.why.reason;
-    if (reason == COMMAND_REASON_READ) {
+    if (reason == COMMAND_REASON_READ || reason == COMMAND_REASON_ASSUMPTION) {
         (void)snprintf(out, GATEWAY_TEXT_SIZE, TEXT_STALE, key);
+    } else if (reason == COMMAND_REASON_CUTOFF) {
+        return "the indexes of a collection may have changed during the commit";
     } else if (txn->coordinator.too_late) {
         (void)snprintf(
             out, GATEWAY_TEXT_SIZE,
@@ -189,7 +196,9 @@ bool gateway__tell_result(struct gateway_txn *txn) {
     } else if (txn->refusal != STATUS_OK) {
         // Nothing of it stands: a prepare was refused before it came to a log.
         end_text(txn, txn->refusal, false, txn->text);
-    } else if (coordinator->why.reason == COMMAND_REASON_READ) {
+    } else if (coordinator->why.reason == COMMAND_REASON_READ ||
+               coordinator->why.reason == COMMAND_REASON_ASSUMPTION ||
+               coordinator->why.reason == COMMAND_REASON_CUTOFF) {
         end_conflict(txn, conflict_text(txn, text));
     } else if (coordinator->why.reason == COMMAND_REASON_HORIZON) {
         end_conflict(txn, text_horizon);

@@ -305,8 +305,12 @@ static void begin_attempt(struct gateway_txn *txn, const struct gateway_split *s
     txn->user = split->registration.user;
     txn->attempt = (struct txn_attempt){now.v, (uint32_t)env_random(self->config.env)};
     if (txn->begin.v == 0) { txn->begin = now; }
-    txn->sent_hash = command_commit_plain_hash(txn->call->payload);
-    txn->request_hash = command_commit_name(txn->call->payload);
+    txn->completion = split->completion;
+    const bool is_supplied = txn->completion.has_hashes;
+    txn->sent_hash =
+        is_supplied ? txn->completion.sent_hash : command_commit_plain_hash(txn->call->payload);
+    txn->request_hash =
+        is_supplied ? txn->completion.request_hash : command_commit_name(txn->call->payload);
     txn->relays = command_commit_relays(txn->call->payload);
     gateway__txn_begin(txn, split->part_count);
     for (uint32_t i = 0; split->registration.key.size > 0 && i < split->part_count; i++) {
@@ -417,7 +421,9 @@ static uint32_t request_place(const struct gateway_txn *txn, uint32_t member, ui
     }
     reader = command_commit_mutations(txn->call->payload);
     for (uint32_t at = reader.condition_count; command_commit_each(&reader, &mutation); at++) {
-        if (command_mutation_equal(&mutation, &failed)) { return at; }
+        if (command_mutation_equal(&mutation, &failed)) {
+            return at - txn->completion.assumption_count;
+        }
     }
     return GATEWAY_NO_PLACE;
 }

@@ -3,6 +3,7 @@
 // only to keep retries out of it. A rejection is not logged, so it carries no commit
 // certificate.
 #include "dataplane/shard/shard_keyspace.h"
+#include "txn/apply/apply_cutoff.h"
 #include "txn/participant/participant_internal.h"
 
 #include <inttypes.h>
@@ -94,6 +95,27 @@ bool participant__fence_stops_read(struct participant_exec *self, const struct r
     return true;
 }
 
+// A cutoff lies in the future, so the clock does not follow it.
+static bool exec_cutoff(struct participant_exec *self, struct replica *replica,
+                        struct hlc_ts cutoff, struct command_response *out) {
+    enum { LEADS_MAX = 6 };
+    const struct participant *participant = self->participant;
+    const struct hlc_ts now = hlc_peek(participant->config.hlc, participant__wall(participant));
+    const struct hlc_ts current = participant__fence(self)->cutoff;
+    self->retain.action = COMMAND_RETAIN_LOOK_AT_HOLD;  // its answer needs no size estimates
+    if (hlc_before(hlc_add_us(now, LEADS_MAX * COMMAND_CUTOFF_LEAD_US), cutoff)) {
+        participant__refuse(out, STATUS_FAILED_PRECONDITION,
+                            "the clock of the node that changes the schema is too far ahead");
+        return true;
+    }
+    if (current.v != 0 && !hlc_before(current, cutoff) &&
+        apply_cutoff_waits(participant__locks(self), cutoff)) {
+        participant__answer_later(self, WAITROOM_NOT_IN_LINE, out);
+        return true;
+    }
+    return participant__propose(self, replica, out);
+}
+
 bool participant__exec_fence(struct participant_exec *self, struct replica *replica,
                              struct command_response *out) {
     struct participant *participant = self->participant;
@@ -103,6 +125,7 @@ bool participant__exec_fence(struct participant_exec *self, struct replica *repl
         participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the fence request");
         return true;
     }
+    if (order.action == COMMAND_FENCE_CUTOFF) { return exec_cutoff(self, replica, order.at, out); }
     // So the emits that are proposed behind this entry, before it is applied, are checked too.
     if (order.action == COMMAND_FENCE_TOPICS &&
         !dispatch_has_catalog(participant->config.dispatch, order.version)) {

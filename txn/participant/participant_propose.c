@@ -16,6 +16,7 @@
 #include "dataplane/replica/replica_turns.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/apply/apply_preview.h"
+#include "txn/command/command_completion.h"
 #include "txn/command/command_reach.h"
 #include "txn/command/command_text.h"
 #include "txn/participant/participant_internal.h"
@@ -452,6 +453,7 @@ static void name_request(struct participant_exec *self, const struct command_com
                          struct buf *entry) {
     const uint32_t count = commit->read_count + commit->condition_count + commit->mutation_count;
     if (count < 2 && !may_differ_on_retry(self->payload)) { return; }
+    if (command_completion_of(self->payload).has_hashes) { return; }
     struct codec_writer w;
     codec_writer_init(&w, entry);
     command_named_encode(&w, command_commit_name(self->payload), self->payload);

@@ -17,6 +17,7 @@
 // route only updates the map.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "txn/command/command_completion.h"
 #include "txn/router/router_count.h"
 #include "txn/router/router_internal.h"
 
@@ -347,7 +348,13 @@ static void finish_with(struct router_slot *slot, enum status status,
                                          .uncertain = response->uncertain,
                                          .bounds = response->bounds,
                                          .retry_after_ms = retry_after_ms(response)};
-    if (slot->call->is_once_only) { slot->call->maybe_applied = slot->maybe_applied; }
+    // Unlike a stale read, a failed assumption may hold again when an unanswered copy arrives.
+    const bool may_hold_later = status == STATUS_ABORTED_RETRY &&
+                                slot->call->kind == COMMAND_COMMIT &&
+                                command_completion_of(slot->call->payload).assumption_count > 0;
+    if (slot->call->is_once_only || may_hold_later) {
+        slot->call->maybe_applied = slot->maybe_applied;
+    }
     router__finish(slot, &result);
 }
 
