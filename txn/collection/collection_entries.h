@@ -75,15 +75,15 @@ NODISCARD enum status collection_entries_of_stored(struct collection_entries *se
 const struct collection_entry *collection_entries_find(const struct collection_entries *self,
                                                        struct slice key);
 
-// Checks whether the stored document that an entry names still has that entry, and no other in
-// [low, key). Pass the `low` of a find's whole range, regardless of cursor and direction, so that
-// it returns each document once. Otherwise pass `key` again. The source must name the index. If the
-// answer cannot be trusted: INVALID_ARGUMENT, with the reason UNREADABLE_DOCUMENT for text that is
-// not JSON, or INEXACT_NUMBER for an entry that rounds the document's number.
+// OK if the stored document that an entry names still has that entry, and no other in [low, key).
+// NOT_FOUND if not. Pass the `low` of a find's whole range, regardless of cursor and direction, so
+// that it returns each document once. Otherwise pass `key` again. The source must name the index.
+// If the answer cannot be trusted: INVALID_ARGUMENT, with the reason UNREADABLE_DOCUMENT for text
+// that is not JSON, or INEXACT_NUMBER for an entry that rounds the document's number.
 NODISCARD enum status collection_entries_match(struct collection_entries *scratch,
                                                const struct collection_source *source,
                                                struct slice low, struct slice key,
-                                               bool *out_matches, struct collection_rejection *why);
+                                               struct collection_rejection *why);
 
 // Sets DUPLICATE, and returns INVALID_ARGUMENT. `holder` is the primary that has the unique entry.
 enum status collection_entry_reject_duplicate(const struct collection_entry *entry,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // collection_range.h - turns the values, bounds and cursor of a find into a range of stored keys.
-// Invariants: no bound exceeds SHARD_KEY_SIZE_MAX, unless it is the end of a range of documents.
+// Invariants: no bound exceeds SHARD_KEY_SIZE_MAX.
 // Ownership:  a range owns its keys. Every `why` may be NULL.
 // Thread:     pure.
 // See:        docs/internals/protocols/collections.md
