@@ -20,3 +20,5 @@ double json_number_to_double(struct slice number);
 bool json_number_equal(struct slice a, struct slice b);
 // Prints the fewest digits that read back as this finite double. The result points into `text`.
 struct slice json_number_print(double value, char text[JSON_NUMBER_TEXT_SIZE]);
+// Whether `value`, the number's nearest double, prints as the same number again.
+bool json_number_survives(struct slice number, double value);

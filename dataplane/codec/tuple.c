@@ -41,14 +41,27 @@ static void put_masked(struct buf *out, struct slice bytes, uint8_t mask) {
 
 // --- Writing
 
+static size_t size_before_zero(struct slice bytes) {
+    const uint8_t *zero = bytes.size == 0 ? NULL : memchr(bytes.data, 0, bytes.size);
+    return zero != NULL ? (size_t)(zero - bytes.data) : bytes.size;
+}
+
 static enum status write_string(struct buf *out, uint8_t code, struct slice bytes) {
+    const size_t plain = size_before_zero(bytes);
+    size_t size = bytes.size + 2;
+    for (size_t i = plain; i < bytes.size; i++) {
+        size += bytes.data[i] == 0;
+    }
+    enum status st = buf_reserve(out, size);
+    if (st != STATUS_OK) { return st; }
     put(out, code);
-    for (size_t i = 0; i < bytes.size; i++) {
+    st = buf_append(out, slice_make(bytes.data, plain));
+    for (size_t i = plain; i < bytes.size; i++) {
         put(out, bytes.data[i]);
         if (bytes.data[i] == 0) { put(out, ALL_BITS); }
     }
     put(out, 0);
-    return STATUS_OK;
+    return st;
 }
 
 static enum status write_integer(struct buf *out, struct slice magnitude, bool negative) {
@@ -78,7 +91,7 @@ static enum status write_double(struct buf *out, double number) {
 
 enum status tuple_write(struct tuple_writer *self, struct tuple_item item) {
     struct buf *out = self->out;
-    const enum status st = buf_reserve(out, 2 * item.bytes.size + 1 + sizeof(double));
+    const enum status st = buf_reserve(out, item.bytes.size + 1 + sizeof(double));
     if (st != STATUS_OK) { return st; }
     switch (item.type) {
     case TUPLE_NULL:
@@ -114,6 +127,17 @@ enum status tuple_write(struct tuple_writer *self, struct tuple_item item) {
         break;
     }
     return STATUS_OK;
+}
+
+enum status tuple_write_int64(struct tuple_writer *self, int64_t number) {
+    const uint64_t magnitude = number < 0 ? 0 - (uint64_t)number : (uint64_t)number;
+    uint8_t bytes[sizeof(magnitude)];
+    for (size_t i = 0; i < sizeof(bytes); i++) {
+        bytes[i] = (uint8_t)(magnitude >> (56 - 8 * i));
+    }
+    return tuple_write(self, (struct tuple_item){.type = TUPLE_INTEGER,
+                                                 .bytes = slice_make(bytes, sizeof(bytes)),
+                                                 .negative = number < 0});
 }
 
 // --- Reading
@@ -213,4 +237,15 @@ enum status tuple_read(struct tuple_reader *self, struct tuple_item *out) {
     item.bytes = buf_slice(self->scratch);
     *out = item;
     return STATUS_OK;
+}
+
+bool tuple_item_to_int64(struct tuple_item item, int64_t *out) {
+    if (item.type != TUPLE_INTEGER || item.bytes.size > sizeof(*out)) { return false; }
+    uint64_t magnitude = 0;
+    for (size_t i = 0; i < item.bytes.size; i++) {
+        magnitude = magnitude << 8 | item.bytes.data[i];
+    }
+    if (magnitude > (uint64_t)INT64_MAX + item.negative) { return false; }
+    *out = (int64_t)(item.negative ? 0 - magnitude : magnitude);
+    return true;
 }

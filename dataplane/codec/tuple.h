@@ -39,6 +39,7 @@ struct tuple_writer {
 // Appends the item. INVALID_ARGUMENT for a string that is not UTF-8, or an integer or UUID of the
 // wrong size. RESOURCE_EXHAUSTED if the buffer is full.
 NODISCARD enum status tuple_write(struct tuple_writer *self, struct tuple_item item);
+NODISCARD enum status tuple_write_int64(struct tuple_writer *self, int64_t number);
 
 struct tuple_reader {
     struct slice rest;    // starts as the key
@@ -48,3 +49,5 @@ struct tuple_reader {
 
 // NOT_FOUND after the last item. CORRUPT if the key is not a tuple.
 NODISCARD enum status tuple_read(struct tuple_reader *self, struct tuple_item *out);
+// Returns false unless the item is an integer that fits.
+bool tuple_item_to_int64(struct tuple_item item, int64_t *out);

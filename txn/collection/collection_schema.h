@@ -72,7 +72,22 @@ enum status collection_index_reject(struct collection_rejection *why,
                                     const struct collection_index *index, const char *reason,
                                     const char *format, ...) __attribute__((format(printf, 4, 5)));
 
+// A value that a field does not accept.
+struct collection_misfit {
+    const struct collection_field *field;
+    struct slice json;
+    enum collection_fit fit;
+    const struct slice *primary;  // of its document; NULL in a find
+};
+// Sets WRONG_TYPE or INEXACT_NUMBER, with any remedy, and returns INVALID_ARGUMENT.
+enum status collection_index_reject_misfit(struct collection_rejection *why,
+                                           const struct collection_index *index,
+                                           const struct collection_misfit *misfit);
+
 // --- Definitions
+
+// Whether a path has one or more member names, none of them empty.
+bool collection_path_is_valid(struct slice path);
 
 // An IndexField.
 struct collection_field_text {
