@@ -42,6 +42,7 @@ lightcone_cc_library(
         "//dataplane/port",
         "//dataplane/shard",
         "//txn/command",
+        "//txn/command:command_text",
         "//txn/gateway",
         "//txn/interactive",
         "//txn/router",

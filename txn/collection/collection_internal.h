@@ -19,11 +19,21 @@ struct collection_op {
     const struct collection_call *call;
     void *state;                      // from collection__state
     struct collection_result result;  // for collection__finish
+    uint32_t retry_count;             // since collection__begin
+
     // Of the attempt. Before its first read, a step may replace the level.
     struct command_snapshot level;
     struct hlc_ts snapshot;      // zero until the first read from a shard
+    bool is_certain;             // later reads need no check for uncertain versions
     struct interactive *buffer;  // the transaction's, the attempt's own, or NULL
-    // Of the latest read or scan, with keys. They last until the attempt ends or collection__forget.
+
+    // Options for reads and scans. Each attempt begins with zeros.
+    bool is_peeking;        // they add nothing to the read set
+    size_t read_size_max;   // a read may end early, with at least one row, at this size; 0 = never
+    enum status tolerated;  // this failure goes on to `next`, without rows
+
+    // Of the latest read or scan. Rows have keys, and last until collection__forget or a retry.
+    enum status failure;  // OK, or the tolerated one
     struct command_row *rows;
     uint32_t row_count;
     struct slice resume;  // after a scan, its next `start`, or `end` in reverse; empty = it is over
@@ -60,7 +70,7 @@ void collection__retry(struct collection_op *op);
 
 // --- Reads
 // The first chooses op->snapshot by op->level. If that is strong, later reads check for uncertain
-// versions, until collection__pin has succeeded.
+// versions, unless op->is_certain.
 
 // Reads any number of keys into op->rows, in their order. The array and the keys must last until
 // `next`. It divides the keys as needed to fit the limits of one read.
@@ -86,6 +96,9 @@ void collection__pin(struct collection_op *op, struct slice start, struct slice 
 struct collection_schema *collection__schema_of(struct collection_op *op, struct slice root,
                                                 const struct command_row *row);
 
+// Returns a reference to the cached schema, which may be out of date, or NULL.
+struct collection_schema *collection__cached(struct collection_op *op, struct slice root);
+
 // --- Writes, in an attempt that commits. They bypass the guard.
 
 // Buffers a mutation. Returns false if that has ended the call, such as at a limit.
@@ -100,6 +113,7 @@ void collection__commit_change(struct collection_op *op, struct slice root,
 
 // --- Yielding and ending
 
+uint64_t collection__now_ns(const struct collection_op *op);
 // Counts bytes that were parsed. Returns true once the call has done enough for this turn.
 bool collection__is_tired(struct collection_op *op, size_t size);
 // Goes on with `next`: in the next turn if the call is tired, and otherwise at once.

@@ -82,6 +82,8 @@ enum interactive_found interactive_find(const struct interactive *self, struct s
 // row that a merge applies to, or NULL.
 struct hlc_ts interactive_expires(const struct interactive *self, struct slice key,
                                   const struct command_row *stored);
+// Returns the expiry of a buffered put as it was written, which for a TTL is not a time yet.
+struct command_expiry interactive_expiry(const struct interactive *self, struct slice key);
 // The value that a merge makes of what the shard said, appended. FAILED_PRECONDITION: that is of
 // another type, or full, as *out_why says.
 NODISCARD enum status interactive_fold(struct slice merge, struct slice before, bool exists,
@@ -91,6 +93,9 @@ NODISCARD enum status interactive_fold(struct slice merge, struct slice before, 
 // transaction without writes becomes read-only; any other gets INVALID_ARGUMENT.
 NODISCARD enum status interactive_note_key(struct interactive *self, struct slice key,
                                            struct interactive_refusal *out);
+// The same for a range, which does not count as a scan and is never narrowed.
+NODISCARD enum status interactive_note_span(struct interactive *self, struct command_span span,
+                                            struct interactive_refusal *out);
 // The same for a scan, after interactive_note_row for each row that it returned, in order.
 void interactive_note_row(struct interactive *self, struct slice key);
 NODISCARD enum status interactive_note_scan(struct interactive *self, struct command_span span,

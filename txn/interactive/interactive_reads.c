@@ -33,6 +33,11 @@ struct hlc_ts interactive_expires(const struct interactive *self, struct slice k
     return entry == NULL ? HLC_ZERO : expiry_of(self, entry, stored);
 }
 
+struct command_expiry interactive_expiry(const struct interactive *self, struct slice key) {
+    const struct interactive_entry *entry = interactive__entry_of(self, key);
+    return entry == NULL ? (struct command_expiry){0} : entry->mutation.expiry;
+}
+
 enum interactive_found interactive_find(const struct interactive *self, struct slice key,
                                         struct slice *out_value) {
     const struct interactive_entry *entry = interactive__entry_of(self, key);
@@ -189,8 +194,13 @@ enum status interactive__add_read(struct interactive *self, struct command_span 
 
 enum status interactive_note_key(struct interactive *self, struct slice key,
                                  struct interactive_refusal *out) {
-    const enum status st = add_key(self, key, out);
-    interactive__note_certain(self, (struct command_span){key, SLICE_EMPTY});
+    return interactive_note_span(self, (struct command_span){key, SLICE_EMPTY}, out);
+}
+
+enum status interactive_note_span(struct interactive *self, struct command_span span,
+                                  struct interactive_refusal *out) {
+    const enum status st = interactive__add_read(self, span, out);
+    interactive__note_certain(self, span);
     return st;
 }
 
