@@ -186,6 +186,7 @@ struct collection_txn {
     void *ctx;
     // Without the two hooks, the first read chooses a strong snapshot and stores it here.
     struct hlc_ts snapshot;  // zero = not chosen yet
+    bool has_raw_writes;     // the buffer may hold documents without their entries
 };
 
 enum collection_kind {

@@ -5,8 +5,12 @@
 #include "txn/collection/collection_runner.h"
 #include "txn/command/command_reach.h"
 
-// So many values of the largest size fit in one response.
-enum { BATCH_MIN = COMMAND_READ_SIZE_MAX / SHARD_VALUE_SIZE_MAX - 1, BATCH_DIVISOR = 8 };
+enum {
+    BATCH_MIN = COMMAND_READ_SIZE_MAX / SHARD_VALUE_SIZE_MAX - 1,  // so many values always fit
+    BATCH_DIVISOR = 8,
+    BATCH_BLIND_MAX = 128,  // keys that a read with a size limit asks for without a sample
+    SCAN_ROW_SIZE_MIN = 12,
+};
 
 // --- Snapshots
 
@@ -14,27 +18,35 @@ static bool has_hooks(const struct collection_op *op) {
     return op->call->txn != NULL && op->call->txn->before_read != NULL;
 }
 
+// Returns the epoch of the keyspace's only shard, or 0 if it has several.
+static uint64_t sole_epoch(const struct collection_op *op) {
+    const struct shard_descriptor *shard =
+        gateway_shard_of(op->service->config.gateway, op->call->root);
+    return shard != NULL && shard_descriptor_is_whole_keyspace(shard) ? shard->epoch : 0;
+}
+
 static struct command_snapshot choose_snapshot(struct collection_op *op, struct router_call *call) {
     const struct collection_txn *txn = op->call->txn;
     if (has_hooks(op)) { return txn->before_read(txn->ctx, call); }
-    if (op->snapshot.v == 0) { return op->level; }
+    if (op->snapshot.v == 0) {
+        collection__run_of(op)->fetch.sole_epoch = sole_epoch(op);
+        return op->level;
+    }
     if (!command_consistency_is_strong(op->level.consistency)) {
         return (struct command_snapshot){COMMAND_AT, .at = op->snapshot};
     }
     // The leader serves a recent snapshot at once, whereas a follower would wait for it to close.
     call->floor = op->snapshot;
+    call->publishes = op->call->kind != COLLECTION_CALL_WRITE && op->level.at.v == 0;
     return (struct command_snapshot){
         op->level.consistency == COMMAND_STRICT ? COMMAND_STRONG : op->level.consistency,
         .at = op->snapshot, .contact = op->is_certain ? COMMAND_CONTACT_EXACT : HLC_ZERO};
 }
 
-static bool is_first_certain(struct collection_op *op, const struct router_result *result) {
-    const struct shard_descriptor *shard =
-        gateway_shard_by_id(op->service->config.gateway, result->certificate.shard);
+static bool is_first_certain(struct collection_op *op) {
+    const uint64_t epoch = collection__run_of(op)->fetch.sole_epoch;
     return op->level.at.v != 0 || !command_consistency_is_strong(op->level.consistency) ||
-           shard_key_is_strict(op->call->root) ||
-           (shard != NULL && shard->epoch == result->certificate.config_epoch &&
-            shard_descriptor_is_whole_keyspace(shard));
+           shard_key_is_strict(op->call->root) || (epoch != 0 && epoch == sole_epoch(op));
 }
 
 // Returns false if the result has no rows, in which case it has chosen the next step.
@@ -59,7 +71,7 @@ static bool take_snapshot(struct collection_op *op, const struct router_result *
     op->result.base.certificate = result->certificate;
     if (op->snapshot.v != 0) { return true; }
     op->snapshot = result->certificate.timestamp;
-    op->is_certain = is_first_certain(op, result);
+    op->is_certain = is_first_certain(op);
     if (txn != NULL) { txn->snapshot = op->snapshot; }
     if (op->buffer != NULL) { op->buffer->now = hlc_larger(op->buffer->now, op->snapshot); }
     return true;
@@ -81,13 +93,13 @@ static void fail_rows(struct collection_op *op, enum status st) {
                          : "cannot decode the rows");
 }
 
-static void begin_fetch(struct collection_op *op, struct collection_fetch fetch, uint32_t count,
+static void begin_fetch(struct collection_op *op, struct collection_fetch fetch,
                         collection_step_fn next) {
     struct collection_run *run = collection__run_of(op);
     run->fetch = fetch;
     run->then = next;
     op->failure = STATUS_OK;
-    op->rows = collection__alloc(op, count * sizeof(op->rows[0]));
+    op->rows = NULL;
     op->row_count = 0;
     op->resume = SLICE_EMPTY;
 }
@@ -139,9 +151,14 @@ static void take_rows(struct collection_op *op, struct slice payload) {
     const bool is_full = op->read_size_max != 0 && fetch->size >= op->read_size_max;
     if (is_full || op->row_count == fetch->key_count) {
         collection__yield(op, run->then);
-    } else {
-        collection__yield(op, ask_for_keys);
+        return;
     }
+    if (op->read_size_max != 0) {
+        const size_t mean_size = (fetch->size / op->row_count) + 1;
+        const size_t fitting = ((op->read_size_max - fetch->size) / mean_size) + 1;
+        fetch->batch_max = (uint32_t)min_u64(fitting, COMMAND_READ_KEYS_MAX);
+    }
+    collection__yield(op, ask_for_keys);
 }
 
 static void on_rows(struct collection_op *op, const struct router_result *result) {
@@ -181,8 +198,12 @@ static void ask_for_keys(struct collection_op *op) {
 
 void collection__read(struct collection_op *op, const struct slice *keys, uint32_t count,
                       collection_step_fn next) {
-    begin_fetch(op, (struct collection_fetch){keys, count, .batch_max = COMMAND_READ_KEYS_MAX},
-                count, next);
+    // A small first batch shows how many values will reach the size limit.
+    const bool samples = op->read_size_max != 0 && op->read_size_max < COMMAND_READ_SIZE_MAX &&
+                         count > BATCH_BLIND_MAX;
+    const uint32_t batch_max = samples ? BATCH_MIN : COMMAND_READ_KEYS_MAX;
+    begin_fetch(op, (struct collection_fetch){keys, count, .batch_max = batch_max}, next);
+    op->rows = collection__alloc(op, count * sizeof(op->rows[0]));
     ask_for_keys(op);
 }
 
@@ -246,6 +267,11 @@ static void take_overlaid_page(struct collection_op *op, struct slice page) {
 
 static void on_page(struct collection_op *op, const struct router_result *result) {
     if (!take_snapshot(op, result)) { return; }
+    struct collection_scan *scan = &collection__run_of(op)->fetch.scan;
+    const size_t rows_max = (result->payload.size / SCAN_ROW_SIZE_MIN) + 1 +
+                            (op->buffer != NULL ? interactive_mutations(op->buffer) : 0);
+    scan->row_limit = (uint32_t)min_u64(scan->row_limit, rows_max);
+    op->rows = collection__alloc(op, scan->row_limit * sizeof(op->rows[0]));
     if (op->buffer != NULL) {
         take_overlaid_page(op, result->payload);
         return;
@@ -268,7 +294,7 @@ void collection__scan(struct collection_op *op, const struct collection_scan *sc
     copy.row_limit =
         (uint32_t)min_u64(scan->row_limit, gateway_rate_page_rows(op->service->config.gateway,
                                                                   shard_keyspace_of(scan->start)));
-    begin_fetch(op, (struct collection_fetch){.scan = copy}, copy.row_limit, next);
+    begin_fetch(op, (struct collection_fetch){.scan = copy}, next);
 
     struct command_scan request = {.start = copy.start,
                                    .end = copy.end,
@@ -277,7 +303,8 @@ void collection__scan(struct collection_op *op, const struct collection_scan *sc
                                    .keys_only = copy.is_keys_only};
     struct router_call *call = collection__prepare(op, COMMAND_SCAN);
     uint8_t space[SHARD_KEY_SIZE_MAX];
-    call->key = call->key_high = collection__copy(op, command_scan_key(&request, space));
+    call->key = call->key_high =
+        copy.is_reverse ? collection__copy(op, command_scan_key(&request, space)) : copy.start;
     request.snapshot = choose_snapshot(op, call);
     struct codec_writer w = codec_rewrite(&run->payload);
     command_scan_encode(&w, &request);

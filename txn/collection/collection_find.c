@@ -13,7 +13,7 @@
 #include "dataplane/base/minmax.h"
 #include "txn/collection/collection_entries.h"
 #include "txn/collection/collection_key.h"
-#include "txn/collection/collection_rows.h"
+#include "txn/collection/collection_pending.h"
 #include "txn/collection/collection_runner.h"
 
 enum {
@@ -49,6 +49,7 @@ struct page {
 };
 
 struct find {
+    struct collection_pending pending;
     struct collection_keys keys;
     struct collection_schema *schema;
     const struct collection_index *index;  // NULL in key order
@@ -71,6 +72,7 @@ static void load_documents(struct collection_op *op);
 
 static void release(void *state) {
     struct find *self = state;
+    collection__pending_deinit(&self->pending);
     collection__keys_deinit(&self->keys);
     collection_schema_unref(self->schema);
     collection_range_deinit(&self->range);
@@ -320,11 +322,17 @@ static void load_documents(struct collection_op *op) {
     collection__read(op, keys, count + extra, take_documents);
 }
 
+static struct command_span unread_span(const struct find *self) {
+    return (struct command_span){buf_slice(&self->range.start), buf_slice(&self->range.end)};
+}
+
 static void take_entry(struct collection_op *op) {
     struct find *self = op->state;
     if (!self->page.is_confirmed && !confirm_schema(op, &op->rows[1])) { return; }
+    op->row_count = op->rows[0].found ? 1 : 0;
+    collection__pending_merge(op, unread_span(self), false);
     self->page.rows = op->rows;
-    self->page.row_count = op->rows[0].found ? 1 : 0;
+    self->page.row_count = op->row_count;
     load_documents(op);
 }
 
@@ -341,14 +349,17 @@ static void look_up(struct collection_op *op) {
 static void take_scan(struct collection_op *op) {
     struct find *self = op->state;
     struct page *page = &self->page;
+    const bool is_reverse = op->call->find.query.is_reverse;
+    struct command_span covered = unread_span(self);
+    page->has_more = op->resume.size > 0;
+    if (page->has_more) { *(is_reverse ? &covered.start : &covered.end) = op->resume; }
+    collection__pending_merge(op, covered, is_reverse);
     page->rows = op->rows;
     page->row_count = op->row_count;
     page->position = 0;
-    page->has_more = op->resume.size > 0;
     if (page->has_more) {
         // This saves reading the documents twice.
         if (op->row_count >= self->limit - page->count && restarts_for_later_pages(op)) { return; }
-        const bool is_reverse = op->call->find.query.is_reverse;
         collection__set_key(is_reverse ? &self->range.end : &self->range.start, op->resume);
     }
     if (is_in_key_order(op)) {
@@ -394,6 +405,20 @@ static enum status plan_index(struct find *self, const struct collection_find *f
     return collection_range_of_index(&self->range, self->index, &find->query, why);
 }
 
+static void read_range(struct collection_op *op) {
+    struct find *self = op->state;
+    const collection_step_fn first = self->range.is_point ? look_up : scan_range;
+    if (op->call->txn == NULL || !op->call->txn->has_raw_writes || is_in_key_order(op)) {
+        first(op);
+        return;
+    }
+    self->pending.keys = &self->keys;
+    self->pending.schema = self->schema;
+    self->pending.index = self->index;
+    self->pending.scratch = &self->scratch;
+    collection__pending_derive(op, first);
+}
+
 static void plan(struct collection_op *op) {
     struct find *self = op->state;
     const struct collection_find *find = &op->call->find;
@@ -407,7 +432,7 @@ static void plan(struct collection_op *op) {
             ? collection_range_of_documents(&self->range, self->keys.root, &find->query, &why)
             : plan_index(self, find, &why);
     if (st == STATUS_OK && !collection_range_is_empty(&self->range)) {
-        (self->range.is_point ? look_up : scan_range)(op);
+        read_range(op);
     } else if (!self->page.is_confirmed && !is_in_key_order(op)) {
         read_schema(op);  // The cached one may be the cause.
     } else if (st != STATUS_OK) {

@@ -33,6 +33,7 @@ struct collection_fetch {
     uint32_t batch_max;
     size_t size;
     struct collection_scan scan;
+    uint64_t sole_epoch;  // of the keyspace's only shard when the snapshot was requested; 0 = none
 };
 
 // An op, with what only the runner uses.
