@@ -187,8 +187,8 @@ static void on_ready(void *ctx) {
     (void)engine_forbid_blocking(getenv("LIGHTCONE_TEST_FORBID_BLOCKING") != NULL);
     publish_cluster(self);
     if (self->shares_fairly) { node_core_share_fairly(core, SHARD_QUANTUM); }
-    data_set_node(self->data, node_core_gateway(core), node_core_hlc(core),
-                  node_self(self->node)->id);
+    data_set_node(self->data, node_core_gateway(core), node_core_collections(core),
+                  node_core_hlc(core), node_self(self->node)->id);
     diagnostics_set_node(self->diagnostics, node_self(self->node)->id.v);
     tell_usable(self);
 }
@@ -415,6 +415,7 @@ enum status daemon_start(const struct daemon_options *options, struct daemon **o
     self->retained_log = options->retained_log;
     self->has_tls = options->node.tls != NULL;
     self->shares_fairly = options->shares_fairly;
+    node.commit_size_max = options->commit_size_max;
     node.locked = on_locked;
     node.ready = on_ready;
     node.catalog_changed = on_catalog_changed;

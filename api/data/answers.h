@@ -34,8 +34,15 @@ struct data_asker {
     bool sees_all;   // TxnStatus: it finds and settles the transactions of all users
     bool is_reader;  // TxnStatus: it may not write the key
     bool settles;
+    bool is_staging;  // Commit: a restore is filling its keyspace, and copies index entries itself
     enum gateway_rate_mode rate_mode;
+    // Commit: runs it instead of the gateway, and passes the result to its `done`. May be NULL.
+    void (*start_commit)(struct router_call *call);
 };
+
+// Starts a client's call. All commits of the Data service pass here, so that txn/collection can
+// complete them. End the call early with collection_withdraw.
+void data__admit(struct data *data, struct router_call *call, const struct data_asker *asker);
 
 enum data_settle_step {
     DATA_FIND_PRIVATE,
@@ -72,7 +79,7 @@ struct data_settle {
     bool is_refused;      // a plain commit that has turned to settling
 };
 
-// Call it just before gateway_admit. It turns a COMMIT or TXN_STATUS into its first step, if it
+// Call it just before data__admit. It turns a COMMIT or TXN_STATUS into its first step, if it
 // takes several, and ignores other calls.
 void data__settle_begin(struct data_settle *self, struct data *data, struct router_call *call,
                         struct txn_id txn, struct data_asker asker);

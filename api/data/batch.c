@@ -26,7 +26,6 @@
 #include "dataplane/base/tables.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/thread.h"
-#include "txn/gateway/gateway_rate.h"
 
 #include <stddef.h>
 #include <string.h>
@@ -84,12 +83,14 @@ static void data_put_error(struct proto_writer *w, const struct rpc_error *error
     proto_close(w, mark);
 }
 
-// The contents of a BatchReply: an error, or else an answer, or else an encoded body.
+// The contents of a BatchReply: an error, or else an answer, a collection call's response or an encoded body.
 struct data_reply {
     const struct rpc_error *error;
     const struct data_answer *answer;
-    uint32_t field;  // of the body
+    const struct data_doc_reply *doc;
+    uint32_t field;  // of that response, or the body
     struct slice body;
+    size_t read_size;  // of what was read and can be asked for again; 0 = the reply has to go
 };
 
 // Appends the whole reply or nothing.
@@ -99,8 +100,8 @@ static enum status data_put_reply(struct buf *out, const struct data_item *item,
         [COMMAND_READ] = 3, [COMMAND_COMMIT] = 4, [COMMAND_TXN_STATUS] = 5};
     const struct data_answer *answer = reply->answer;
     const size_t before = out->size;
-    const size_t hint =
-        DATA_REPLY_HINT + (answer != NULL ? answer->result->payload.size : reply->body.size);
+    const size_t hint = DATA_REPLY_HINT + (answer != NULL ? answer->result->payload.size
+                                                          : reply->body.size + reply->read_size);
     struct proto_writer w;
     enum status st = STATUS_OK;
     proto_writer_init(&w, out);
@@ -111,6 +112,10 @@ static enum status data_put_reply(struct buf *out, const struct data_item *item,
     } else if (answer != NULL) {
         const size_t mark = proto_open(&w, fields[answer->kind], hint);
         st = data__encode(item->batch->stream->data, &w, answer);
+        proto_close(&w, mark);
+    } else if (reply->doc != NULL) {
+        const size_t mark = proto_open(&w, reply->field, hint);
+        st = data__doc_encode(&w, reply->doc);
         proto_close(&w, mark);
     } else {
         proto_put_bytes_always(&w, reply->field, reply->body);
@@ -125,8 +130,9 @@ static void data_stream_append(struct data_stream *stream, const struct data_ite
                                const struct data_reply *reply) {
     const size_t before = stream->out.size;
     enum status st = data_put_reply(&stream->out, item, reply);
-    if (st != STATUS_OK && reply->error == NULL && reply->answer != NULL) {
-        const struct rpc_error failure = data__encode_error(reply->answer, st);
+    if (st != STATUS_OK && reply->error == NULL && (reply->answer != NULL || reply->doc != NULL)) {
+        const struct rpc_error failure = reply->doc != NULL ? data__doc_encode_error(item->doc)
+                                                            : data__encode_error(reply->answer, st);
         st = data_put_reply(&stream->out, item, &(struct data_reply){.error = &failure});
     }
     if (st != STATUS_OK) {
@@ -139,19 +145,15 @@ static void data_stream_append(struct data_stream *stream, const struct data_ite
 
 // Whether what was read has to be asked for again: a reader gets at most DATA_REPLIES_MAX ahead of
 // what it has read, or one answer of any size. A commit's answer always goes.
-static bool data_reply_is_too_much(struct data_stream *stream, const struct data_answer *answer) {
-    if (answer == NULL || answer->kind != COMMAND_READ) { return false; }
-    const size_t size = answer->result->payload.size;
-    if (stream->out.size + size <= DATA_MESSAGE_SIZE) { return false; }
+static bool data_reply_is_too_much(struct data_stream *stream, size_t size) {
+    if (size == 0 || stream->out.size + size <= DATA_MESSAGE_SIZE) { return false; }
     const size_t waiting = stream->out.size + rpc_gathered(rpc_call_of(stream));
     return waiting > 0 && waiting + size > DATA_REPLIES_MAX;
 }
 
 // Small reads ask the pool together, which saves a lock for most.
-static bool data_reply_charge(struct data_stream *stream, const struct data_answer *answer) {
-    if (answer == NULL || answer->kind != COMMAND_READ) { return true; }
-    const size_t size = answer->result->payload.size;
-    if (stream->unasked + size <= RPC_SMALL_SIZE) {
+static bool data_reply_charge(struct data_stream *stream, size_t size) {
+    if (size == 0 || stream->unasked + size <= RPC_SMALL_SIZE) {
         stream->unasked += size;
         return true;
     }
@@ -162,21 +164,24 @@ static bool data_reply_charge(struct data_stream *stream, const struct data_answ
 }
 
 static void data_stream_reply(struct data_stream *stream, const struct data_item *item,
-                              const struct data_answer *answer, const struct rpc_error *error) {
+                              struct data_reply reply) {
+    const struct rpc_error *error = reply.error;
     struct rpc_error later = {.status = STATUS_OVERLOADED,
                               .limit = DATA_REPLIES_MAX,
                               .retry_after_ms = DATA_RETRY_AFTER_MS,
                               .message = SLICE_LITERAL("too much unread response data")};
-    if (error == NULL && !item->accepts_parts && data_reply_is_too_much(stream, answer)) {
+    if (error == NULL && !item->accepts_parts && data_reply_is_too_much(stream, reply.read_size)) {
         MARK("data.batch.unread");
         error = &later;
-    } else if (error == NULL && !data_reply_charge(stream, answer)) {
+    } else if (error == NULL && !data_reply_charge(stream, reply.read_size)) {
         later = rpc_pool_error(rpc_call_of(stream), RPC_POOL_REPLIES);
         error = &later;
     }
-    data_stream_append(stream, item, &(struct data_reply){.error = error, .answer = answer});
-    stream->data->turn_reads += item->call.kind == COMMAND_READ;
-    struct rpc_meter *meter = &stream->data->meters[item->call.kind];
+    reply.error = error;
+    data_stream_append(stream, item, &reply);
+    stream->data->turn_reads += reply.read_size > 0;
+    struct rpc_meter *meter =
+        item->meter != NULL ? item->meter : &stream->data->meters[item->call.kind];
     rpc_meter_count(meter, error != NULL ? error->status : STATUS_OK);
     rpc_meter_time(meter, loop_monotonic_ns() - item->batch->arrived_ns);
 }
@@ -184,6 +189,7 @@ static void data_stream_reply(struct data_stream *stream, const struct data_item
 static void data_batch_drop(struct data_batch *batch) {
     for (uint32_t i = 0; i < batch->count; i++) {
         mem_free(batch->items[i].refusal);
+        data__doc_destroy(batch->items[i].doc);
     }
     rpc_pool_release(rpc_call_of(batch->stream), RPC_POOL_REQUESTS, batch->charged);
     mem_free(batch->encoded);
@@ -226,7 +232,8 @@ static void data_item_done(struct router_call *call, const struct router_result 
                                  item->positions,
                                  .key = call->key,
                                  .skips_default_ttl = item->skips_default_ttl,
-                                 .is_raw = item->is_raw};
+                                 .is_raw = item->is_raw,
+                                 .call = rpc_call_of(stream)};
     if (data__is_slow(stream->data, &item->timer)) {
         struct data_slow slow = data__slow_of(call, result->status);
         slow.stream = "Batch";
@@ -235,10 +242,12 @@ static void data_item_done(struct router_call *call, const struct router_result 
         data__tell_slow(stream->data, &item->timer, &slow);
     }
     if (data__is_success(&answer)) {
-        data_stream_reply(stream, item, &answer, NULL);
+        const size_t read_size = call->kind == COMMAND_READ ? result->payload.size : 0;
+        data_stream_reply(stream, item,
+                          (struct data_reply){.answer = &answer, .read_size = read_size});
     } else {
         struct rpc_error error = data__result_error(&answer);
-        data_stream_reply(stream, item, &answer, &error);
+        data_stream_reply(stream, item, (struct data_reply){.error = &error});
     }
     data__item_ended(item);
 }
@@ -251,8 +260,15 @@ void data__item_answered(struct data_item *item, uint32_t field, struct slice bo
 }
 
 void data__item_refused(struct data_item *item, const struct rpc_error *error) {
-    data_stream_reply(item->batch->stream, item, NULL, error);
+    data_stream_reply(item->batch->stream, item, (struct data_reply){.error = error});
     data__item_ended(item);
+}
+
+void data__item_reply_doc(struct data_item *item, uint32_t field,
+                          const struct data_doc_reply *reply) {
+    data_stream_reply(item->batch->stream, item,
+                      (struct data_reply){reply->error, .doc = reply, .field = field,
+                                          .read_size = reply->read_size});
 }
 
 static void data_item_start(struct data_item *item) {
@@ -268,6 +284,10 @@ static void data_item_start(struct data_item *item) {
         data__nested_start(item);
         return;
     }
+    if (item->doc != NULL) {
+        data__item_start_doc(item);
+        return;
+    }
     enum status st = data__observe(data, item->hlc);
     if (st != STATUS_OK) {
         struct rpc_error error = {.status = st, .field = "hlc"};
@@ -277,7 +297,7 @@ static void data_item_start(struct data_item *item) {
     data__count(data, item->asker.settles ? COMMAND_TXN_STATUS : item->call.kind);
     data__settle_begin(&item->settle, data, &item->call, item->txn, item->asker);
     item->running = true;
-    gateway_admit(data->config.gateway, &item->call, GATEWAY_RATE_NEW);
+    data__admit(data, &item->call, &item->asker);
 }
 
 static void data_batch_run(struct loop_task *task) {
@@ -454,8 +474,11 @@ static void data_stream_cancel_items(struct data_stream *stream) {
         batch->left++;
         stream->started++;
         for (uint32_t i = 0; i < batch->count; i++) {
-            if (batch->items[i].running) {
-                gateway_cancel(stream->data->config.gateway, &batch->items[i].call);
+            struct data_item *item = &batch->items[i];
+            if (item->running && item->doc != NULL) {
+                data__doc_cancel(item->doc);
+            } else if (item->running) {
+                collection_withdraw(stream->data->config.collections, &item->call);
             }
         }
         struct data_batch *next = batch->next;
@@ -495,7 +518,8 @@ static enum status data_item_decode(struct data_scratch *scratch, struct slice m
         if (field.number == 1) { item->tag = proto_get_uint(&r, &field); }
         if (field.number == 2) { item->timeout_ms = proto_get_uint32(&r, &field); }
         if (field.number == DATA_FIELD_PART) { item->accepts_parts = proto_get_bool(&r, &field); }
-        if (field.number >= 3 && field.number <= DATA_FIELD_TRANSACT) {
+        if (field.number >= 3 && field.number <= PB_BATCH_ITEM_DOC_FIND &&
+            field.number != DATA_FIELD_PART) {
             asked = field.number;
             request = proto_get_bytes(&r, &field);
         }
@@ -503,6 +527,10 @@ static enum status data_item_decode(struct data_scratch *scratch, struct slice m
     if (r.status != STATUS_OK || asked == 0) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "request", 0,
                             asked == 0 ? "the item contains no request" : "cannot decode the item");
+    }
+    if (asked >= PB_BATCH_ITEM_DOC_GET) {
+        *prepared = (struct data_prepared){0};
+        return data__item_decode_doc(scratch, asked, request, item, refusal);
     }
     if (asked >= DATA_FIELD_SCAN) {
         item->nested_field = asked;
@@ -551,6 +579,8 @@ static void data_item_place(struct data_item *item, const uint8_t *base) {
 
 static void data_item_refuse(struct data_item *item, const struct data_refusal *refusal) {
     atomic_fetch_add_explicit(&item->batch->stream->data->refused, 1, memory_order_relaxed);
+    data__doc_destroy(item->doc);
+    item->doc = NULL;
     item->refusal = mem_alloc(sizeof(*item->refusal));
     *item->refusal = *refusal;
 }

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "api/data/answers.h"
-#include "api/data/data_internal.h"
+#include "api/data/doc.h"
 #include "api/proto/lightcone.fields.h"
 
 enum {
@@ -87,6 +87,8 @@ struct data_item {
     bool is_raw;
     struct data_settle settle;
     struct data_refusal *refusal;  // NULL = to be started
+    struct data_doc *doc;          // a collection call, which runs instead of `call`; or NULL
+    struct rpc_meter *meter;       // NULL = that of call.kind
 };
 
 // One message.
@@ -114,6 +116,17 @@ void data__item_ended(struct data_item *item);
 void data__item_answered(struct data_item *item, uint32_t field, struct slice body);
 // Replies with the error, and ends the item.
 void data__item_refused(struct data_item *item, const struct rpc_error *error);
+// Replies with the response in that field, or with the error.
+void data__item_reply_doc(struct data_item *item, uint32_t field,
+                          const struct data_doc_reply *reply);
+
+// --- batch_doc.c ---
+
+// On a poller. `field` is that of the request in its BatchItem.
+NODISCARD enum status data__item_decode_doc(struct data_scratch *scratch, uint32_t field,
+                                            struct slice request, struct data_item *item,
+                                            struct data_refusal *refusal);
+void data__item_start_doc(struct data_item *item);
 
 // --- batch_nested.c ---
 

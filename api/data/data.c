@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the handlers of the service share.
 #include "api/data/data_internal.h"
+#include "api/data/doc.h"
 #include "api/rpc/admission.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -44,6 +45,7 @@ struct data *data_create(const struct data_config *config) {
     rpc_pool_set_capacity(config->server, RPC_POOL_BATCH_ITEMS, self->config.items_max);
     rpc_pool_set_capacity(config->server, RPC_POOL_TRANSACTIONS, self->config.transact_bytes_max);
     data__unary_register(self);
+    data__doc_register(self);
     data__batch_register(self);
     data__scan_register(self);
     data__transact_register(self);
@@ -77,8 +79,10 @@ void data_destroy(struct data *self) {
     mem_free(self);
 }
 
-void data_set_node(struct data *self, struct gateway *gateway, struct hlc_clock *hlc,
+void data_set_node(struct data *self, struct gateway *gateway,
+                   struct collection_service *collections, struct hlc_clock *hlc,
                    struct node_id node) {
+    self->config.collections = collections;
     self->config.gateway = gateway;
     self->config.hlc = hlc;
     self->config.self = node;

@@ -17,12 +17,14 @@
 #include "dataplane/port/job.h"
 #include "txn/gateway/gateway.h"
 
+struct collection_service;
 struct data;
 
 struct data_config {
     struct rpc_server *server;
     struct loop *loop;
     struct gateway *gateway;
+    struct collection_service *collections;
     struct hlc_clock *hlc;
     const struct env *env;
     const struct jobs *jobs;  // write large pages of scans; NULL = the loop does
@@ -39,7 +41,8 @@ struct data *data_create(const struct data_config *config);
 void data_destroy(struct data *self);
 // Loop, before the first directory is set: whom requests go to. A node without identity has none
 // yet, and requests that name no known keyspace never get that far.
-void data_set_node(struct data *self, struct gateway *gateway, struct hlc_clock *hlc,
+void data_set_node(struct data *self, struct gateway *gateway,
+                   struct collection_service *collections, struct hlc_clock *hlc,
                    struct node_id node);
 // The keyspaces that requests may name; takes the reference.
 void data_set_directory(struct data *self, struct directory *directory);

@@ -13,6 +13,7 @@
 #include "api/data/records.h"
 #include "api/homes/homes.h"
 #include "api/rpc/admission.h"
+#include "txn/collection/collection.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_merge.h"
 #include "txn/interactive/interactive.h"
@@ -26,6 +27,7 @@ enum {
     DATA_RESPONSE_SIZE_MAX = 18 << 20,
     DATA_MESSAGE_SIZE = COMMAND_SCAN_BYTES_MAX,  // of Batch, where one reply is not larger
     DATA_RETRY_AFTER_MS = 50,
+    DATA_DOC_KIND_COUNT = COLLECTION_CALL_VERIFY + 1,
 };
 
 #define DATA_COUNTER_TEXT \
@@ -40,6 +42,7 @@ struct data_refusal {
     enum status status;
     char field[DATA_FIELD_SIZE];  // empty = none
     uint64_t limit;
+    const char *reason;  // static; NULL = none
     struct err err;
     struct home_refs homes;
 };
@@ -47,6 +50,7 @@ static inline void data__refusal_init(struct data_refusal *self) {
     self->status = STATUS_OK;
     self->field[0] = 0;
     self->limit = 0;
+    self->reason = NULL;
     self->homes.size = 0;
     self->err.message[0] = 0;
 }
@@ -145,6 +149,12 @@ struct data_scan_request {
 NODISCARD enum status data__decode_commit(struct data_scratch *scratch, struct slice request,
                                           bool needs_id, struct data_prepared *out,
                                           struct data_refusal *refusal);
+// Takes the ID of a commit, or makes one up.
+NODISCARD enum status data__commit_id(struct slice id, bool needs_id, struct txn_id *out,
+                                      struct data_refusal *refusal);
+// Sets scratch->stamp.
+NODISCARD enum status data__commit_stamp(struct data_scratch *scratch, uint32_t keyspace,
+                                         struct slice note, struct data_refusal *refusal);
 NODISCARD enum status data__decode_scan(struct data_scratch *scratch, struct slice request,
                                         struct data_scan_request *out,
                                         struct data_refusal *refusal);
@@ -165,6 +175,8 @@ NODISCARD enum status data__decode_effects(struct data_scratch *scratch, uint32_
 // data__settle_ends has told it from a plain put.
 NODISCARD enum status data__decode_end(struct slice message, const char *name, uint32_t position,
                                        struct command_expiry *out, struct data_refusal *refusal);
+// Checks such an end. The refusal names no field.
+NODISCARD enum status data__check_end(struct command_expiry end, struct data_refusal *refusal);
 // Gives the plain puts among `count` mutations the default of their keyspace, and notes whether a
 // merge goes without it.
 void data__settle_ends(struct data_scratch *scratch, uint32_t keyspace, uint32_t count);
@@ -200,6 +212,9 @@ enum data_transact_kind {
     DATA_TRANSACT_WRITE,
     DATA_TRANSACT_COMMIT,
     DATA_TRANSACT_ROLLBACK,
+    DATA_TRANSACT_DOC_GET,
+    DATA_TRANSACT_DOC_WRITE,
+    DATA_TRANSACT_DOC_FIND,
     DATA_TRANSACT_KIND_COUNT
 };
 
@@ -224,6 +239,8 @@ struct data_transact_request {
     struct slice end;  // not empty
     uint32_t limit;
     bool reverse;
+    // A collection call, which the caller must destroy; NULL for the other kinds.
+    struct data_doc *doc;
 };
 // decode_transact.c. `keyspace` is that of the transaction, 0 before it has begun: begin comes
 // first, and once.
@@ -271,6 +288,11 @@ NODISCARD enum status data__permit_commit(struct data_scratch *scratch,
                                           const struct command_commit *commit,
                                           struct data_refusal *refusal);
 
+// For a commit that bypasses txn/collection because its keyspace is a staging one. UNAVAILABLE.
+NODISCARD enum status data__permit_staging(const struct data_scratch *scratch,
+                                           const struct command_commit *commit,
+                                           struct data_refusal *refusal);
+
 // encode.c: the answer to a prepared request, on the loop.
 struct data_answer {
     enum command_kind kind;
@@ -281,7 +303,14 @@ struct data_answer {
     struct slice key;        // READ: one of its full keys
     bool skips_default_ttl;  // COMMIT
     bool is_raw;             // READ
+    struct rpc_call *call;   // COMMIT: its grants decide what a refusal may reveal; NULL = nothing
 };
+// Returns the CommitResult of an outcome.
+uint64_t data__commit_result(enum status st);
+// Returns whether the result has the outcome of an ID that was settled as aborted.
+bool data__is_aborted(const struct router_result *result);
+// permit.c. Adds what txn/collection says about a refusal, as far as the caller may see it.
+void data__explain_refusal(const struct data_answer *answer, struct rpc_error *error);
 // Writes the fields that CommitResponse and TxnStatusResponse share.
 void data__put_outcome(struct proto_writer *w, const struct command_outcome *outcome);
 // encode_commit.c. Adds the key and the remedy to the error of a rejected merge.
@@ -347,6 +376,11 @@ DATA_METHODS(DATA_DECLARE)
 
 // data.c
 struct data_stream;
+struct data_doc_method {
+    struct data *data;
+    char path[DATA_FIELD_SIZE];
+    struct rpc_meter meter;  // for the items of Batch
+};
 struct data {
     struct data_config config;
     struct directory_holder directory;
@@ -360,6 +394,7 @@ struct data {
     atomic_uint_fast64_t slow_ns;  // relaxed: a setting
     // Requests of Batch count as their unary twins; those that name no method, as Batch.
     struct rpc_meter meters[COMMAND_KIND_COUNT];
+    struct data_doc_method doc_methods[DATA_DOC_KIND_COUNT];
     // Relaxed counters.
     atomic_uint_fast64_t reads;
     atomic_uint_fast64_t scans;

@@ -535,18 +535,16 @@ static void data_commit_prefix(struct data_scratch *scratch, uint32_t keyspace,
     }
 }
 
-static enum status data_commit_txn(const struct data_commit_fields *fields, bool needs_id,
-                                   struct txn_id *out, struct data_refusal *refusal) {
-    if (fields->txn.size > 0 || needs_id || fields->settle) {
-        return data__check_txn(fields->txn, out, refusal);
-    }
+enum status data__commit_id(struct slice id, bool needs_id, struct txn_id *out,
+                            struct data_refusal *refusal) {
+    if (id.size > 0 || needs_id) { return data__check_txn(id, out, refusal); }
     const uint64_t random[2] = {loop_entropy(), loop_entropy()};
     *out = txn_id_make(loop_wall_us() / 1000, random);
     return STATUS_OK;
 }
 
-static enum status data_commit_stamp(struct data_scratch *scratch, uint32_t keyspace,
-                                     struct slice note, struct data_refusal *refusal) {
+enum status data__commit_stamp(struct data_scratch *scratch, uint32_t keyspace, struct slice note,
+                               struct data_refusal *refusal) {
     struct err err;
     const bool provenance = directory_has_provenance(scratch->directory, keyspace);
     const enum status st = access_stamp(scratch->call, provenance, note, &scratch->stamp, &err);
@@ -623,8 +621,8 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
     st = data__keyspace(scratch, fields.common.keyspace, fields.common.keyspace_id, &keyspace,
                         refusal);
     if (st != STATUS_OK) { return st; }
-    st = data_commit_txn(&fields, needs_id, &out->txn, refusal);
-    if (st == STATUS_OK) { st = data_commit_stamp(scratch, keyspace, fields.note, refusal); }
+    st = data__commit_id(fields.txn, needs_id || fields.settle, &out->txn, refusal);
+    if (st == STATUS_OK) { st = data__commit_stamp(scratch, keyspace, fields.note, refusal); }
     if (st != STATUS_OK) { return st; }
     if (fields.read_count + fields.condition_count + fields.mutation_count == 0) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "mutations", COMMAND_OPS_MAX,
@@ -650,6 +648,9 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
                                   : data__guard_commit(scratch, &commit, refusal);
         if (st != STATUS_OK) { return st; }
     }
+    out->asker.is_staging = directory_is_staging(scratch->directory, keyspace);
+    if (out->asker.is_staging) { st = data__permit_staging(scratch, &commit, refusal); }
+    if (st != STATUS_OK) { return st; }
     out->hlc = fields.common.hlc;
     out->asker.settles = fields.settle;
     out->asker.user = data__user(scratch, out->txn);
@@ -681,7 +682,7 @@ enum status data__decode_operations(struct data_scratch *scratch, uint32_t keysp
     if (r.status != STATUS_OK) { return data__garbage(refusal); }
     st = data__decode_effects(scratch, keyspace, fields.mutation_count, false, refusal);
     if (st == STATUS_OK && !mutations) {
-        st = data_commit_stamp(scratch, keyspace, fields.note, refusal);
+        st = data__commit_stamp(scratch, keyspace, fields.note, refusal);
     }
     if (st == STATUS_OK) { st = data_commit_values(scratch, keyspace, &fields, refusal); }
     if (st != STATUS_OK) { return st; }

@@ -10,7 +10,7 @@
 // microseconds or (until 2096) nanoseconds lies before it, and would delete the key.
 #define DATA_END_US_MIN UINT64_C(978307200000000)
 
-static enum status data_end_check(struct command_expiry end, struct data_refusal *refusal) {
+enum status data__check_end(struct command_expiry end, struct data_refusal *refusal) {
     const enum status bad = STATUS_INVALID_ARGUMENT;
     if (end.kind == COMMAND_EXPIRES_NEVER) {
         return data__refuse(refusal, bad, NULL, 0, "the put requires ttl_ms or expires_at");
@@ -54,7 +54,7 @@ enum status data__decode_end(struct slice message, const char *name, uint32_t po
         }
     }
     if (r.status != STATUS_OK) { return data__garbage(refusal); }
-    const enum status st = data_end_check(end, refusal);
+    const enum status st = data__check_end(end, refusal);
     if (st != STATUS_OK) {
         (void)snprintf(refusal->field, sizeof(refusal->field), "mutations[%u].%s%s", position, name,
                        names[end.kind]);

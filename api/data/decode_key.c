@@ -16,6 +16,7 @@ enum status data__refuse(struct data_refusal *out, enum status st, const char *f
     va_start(args, format);
     out->status = st;
     out->limit = limit;
+    out->reason = NULL;
     out->err.status = st;
     (void)snprintf(out->field, sizeof(out->field), "%s", field == NULL ? "" : field);
     (void)vsnprintf(out->err.message, sizeof(out->err.message), format, args);
@@ -28,6 +29,7 @@ struct rpc_error data__refusal_error(const struct data_refusal *self) {
         .status = self->status,
         .field = self->field[0] == 0 ? NULL : self->field,
         .limit = self->limit,
+        .reason = self->reason,
         .message = slice_from_string(self->err.message),
         .homes = slice_make(self->homes.bytes, self->homes.size),
     };

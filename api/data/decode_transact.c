@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The requests of an interactive transaction. Its keyspace is named once, in begin.
-#include "api/data/data_internal.h"
+#include "api/data/doc.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
 
@@ -190,6 +190,20 @@ enum status data__decode_uses(struct slice commit, uint32_t condition_count,
     return STATUS_OK;
 }
 
+// --- Collection calls ---
+
+static enum status data_transact_doc(struct data_scratch *scratch, uint32_t keyspace,
+                                     struct slice message, struct data_transact_request *out,
+                                     struct data_refusal *refusal) {
+    static const char *const names[] = {[COLLECTION_CALL_GET] = "doc_get",
+                                        [COLLECTION_CALL_WRITE] = "doc_write",
+                                        [COLLECTION_CALL_FIND] = "doc_find"};
+    const struct data_doc_origin origin = {
+        (enum collection_kind)(out->kind - DATA_TRANSACT_DOC_GET), .keyspace = keyspace};
+    const enum status st = data__doc_decode(scratch, origin, message, &out->doc, refusal);
+    return st == STATUS_OK ? st : data__refuse_within(refusal, "%s", names[origin.kind]);
+}
+
 // --- All of them ---
 
 // TransactRequest{oneof request}: the last member that is set counts.
@@ -240,6 +254,10 @@ enum status data__decode_transact(struct data_scratch *scratch, uint32_t keyspac
         return data__decode_operations(scratch, keyspace, body, false, refusal);
     case DATA_TRANSACT_ROLLBACK:
         return STATUS_OK;
+    case DATA_TRANSACT_DOC_GET:
+    case DATA_TRANSACT_DOC_WRITE:
+    case DATA_TRANSACT_DOC_FIND:
+        return data_transact_doc(scratch, keyspace, body, out, refusal);
     case DATA_TRANSACT_NONE:
     case DATA_TRANSACT_KIND_COUNT:
         break;

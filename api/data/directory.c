@@ -21,6 +21,7 @@ struct directory {
     struct directory **topics;  // as ids; NULL = none
     uint64_t *ttls_ms;          // as ids
     bool *provenance;           // as ids; NULL = off everywhere
+    bool *staging;              // as ids; NULL = none is
     struct home_list *lists;
     uint32_t list_count;
     uint32_t list_capacity;
@@ -37,6 +38,10 @@ static int directory_compare_ids(const void *a, const void *b) {
     uint32_t left = *(const uint32_t *)a;
     uint32_t right = *(const uint32_t *)b;
     return left < right ? -1 : left > right;
+}
+
+static const uint32_t *directory_id(const struct directory *self, uint32_t id) {
+    return bsearch(&id, self->ids, self->count, sizeof(*self->ids), directory_compare_ids);
 }
 
 struct directory *directory_create(const struct directory_entry *entries, uint32_t count) {
@@ -68,6 +73,11 @@ struct directory *directory_create(const struct directory_entry *entries, uint32
         ASSERT(!slice_equal(self->by_name[i - 1].name, self->by_name[i].name));
         ASSERT(self->ids[i - 1] != self->ids[i]);
     }
+    for (uint32_t i = 0; i < count; i++) {
+        if (!slice_has_prefix(entries[i].name, SLICE_LITERAL("restoring-"))) { continue; }
+        if (self->staging == NULL) { self->staging = mem_alloc_array(count, sizeof(bool)); }
+        self->staging[directory_id(self, entries[i].id) - self->ids] = true;
+    }
     return self;
 }
 
@@ -88,6 +98,7 @@ void directory_unref(struct directory *self) {
     mem_free(self->topics);
     mem_free(self->ttls_ms);
     mem_free(self->provenance);
+    mem_free(self->staging);
     mem_free(self->lists);
     mem_free(self->by_name);
     mem_free(self->ids);
@@ -102,10 +113,6 @@ uint32_t directory_find(const struct directory *self, struct slice name) {
     return found == NULL ? 0 : found->id;
 }
 
-static const uint32_t *directory_id(const struct directory *self, uint32_t id) {
-    return bsearch(&id, self->ids, self->count, sizeof(*self->ids), directory_compare_ids);
-}
-
 bool directory_has(const struct directory *self, uint32_t id) {
     return directory_id(self, id) != NULL;
 }
@@ -115,6 +122,11 @@ struct slice directory_name(const struct directory *self, uint32_t id) {
         if (self->by_name[i].id == id) { return self->by_name[i].name; }
     }
     return SLICE_EMPTY;
+}
+
+bool directory_is_staging(const struct directory *self, uint32_t id) {
+    const uint32_t *found = self->staging != NULL ? directory_id(self, id) : NULL;
+    return found != NULL && self->staging[found - self->ids];
 }
 
 void directory_set_topics(struct directory *self, uint32_t keyspace, struct directory *topics) {

@@ -30,6 +30,8 @@ uint32_t directory_find(const struct directory *self, struct slice name);
 bool directory_has(const struct directory *self, uint32_t id);
 // Returns the name of a keyspace, which lives as long as the directory; empty = no such keyspace.
 struct slice directory_name(const struct directory *self, uint32_t id);
+// Returns whether the keyspace has the name of one that a restore is filling.
+bool directory_is_staging(const struct directory *self, uint32_t id);
 // Gives a keyspace its topics, before the directory is shared. Takes the caller's reference.
 void directory_set_topics(struct directory *self, uint32_t keyspace, struct directory *topics);
 // Sets the loop_monotonic_ns from which it may lack keyspaces or topics. At first that is never.

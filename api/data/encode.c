@@ -5,6 +5,7 @@
 #include "api/data/scan.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_home.h"
+#include "txn/command/command_completion.h"
 #include "txn/command/command_records.h"
 
 enum {
@@ -82,14 +83,20 @@ enum status data__encode_read(struct data *self, struct proto_writer *w,
     return w->status;
 }
 
+uint64_t data__commit_result(enum status st) {
+    if (st == STATUS_OK) { return DATA_RESULT_COMMITTED; }
+    if (st == STATUS_CANCELLED) { return DATA_RESULT_ABORTED; }
+    return st == STATUS_CONDITION_FAILED ? DATA_RESULT_CONDITION_FAILED : DATA_RESULT_REFUSED;
+}
+
 void data__put_outcome(struct proto_writer *w, const struct command_outcome *outcome) {
-    uint64_t kept = DATA_RESULT_REFUSED;
-    if (outcome->status == STATUS_OK) { kept = DATA_RESULT_COMMITTED; }
-    if (outcome->status == STATUS_CANCELLED) { kept = DATA_RESULT_ABORTED; }
-    if (outcome->status == STATUS_CONDITION_FAILED) { kept = DATA_RESULT_CONDITION_FAILED; }
+    const uint64_t kept = data__commit_result(outcome->status);
     proto_put_uint(w, 3, kept);
     proto_put_fixed64(w, 4, outcome->timestamp.v);
-    if (kept == DATA_RESULT_CONDITION_FAILED) { proto_put_uint(w, 5, outcome->failed_condition); }
+    if (kept == DATA_RESULT_CONDITION_FAILED &&
+        outcome->failed_condition < COMMAND_REJECTION_CODE) {
+        proto_put_uint(w, 5, outcome->failed_condition);
+    }
 }
 
 // Omits the counter values: the caller may have no access to their keys.
@@ -159,7 +166,10 @@ struct rpc_error data__result_error(const struct data_answer *answer) {
             .reason = PROTO_REASON_OUTCOME_EXPIRED};
     }
     struct rpc_error error = {.status = answer->result->status, .message = answer->result->detail};
-    if (error.status == STATUS_INVALID_ARGUMENT) { data__explain_reuse(answer, &error); }
+    data__explain_refusal(answer, &error);
+    if (error.status == STATUS_INVALID_ARGUMENT && error.reason == NULL) {
+        data__explain_reuse(answer, &error);
+    }
     const bool settled = error.status == STATUS_CANCELLED && answer->kind == COMMAND_COMMIT &&
                          answer->result->certificate.method != COMMAND_METHOD_NONE;
     if (settled || error.status == STATUS_UNKNOWN_OUTCOME) {

@@ -3,8 +3,10 @@
 // tell something about their keys, so they need a reader; every mutation needs a writer. A
 // writer is also a reader, so it may see the value that an increment returns.
 #include "api/data/data_internal.h"
+#include "txn/collection/collection_key.h"
 
 #include <stdio.h>
+#include <string.h>
 
 static enum status need(struct data_scratch *scratch, struct access_span span, enum access_use use,
                         struct data_refusal *refusal) {
@@ -64,6 +66,51 @@ enum status data__permit_commit(struct data_scratch *scratch, const struct comma
                                                          : access_span_of_key(it->start);
         if (need(scratch, span, ACCESS_READ, refusal) != STATUS_OK) {
             return name_field(refusal, "reads", i);
+        }
+    }
+    return STATUS_OK;
+}
+
+static bool may_read_collection(struct rpc_call *call, struct slice key) {
+    const struct slice root = collection_key_classify(key).root;
+    if (call == NULL || root.size == 0 || root.size >= SHARD_KEY_SIZE_MAX) { return false; }
+    uint8_t end[SHARD_KEY_SIZE_MAX];
+    memcpy(end, root.data, root.size);
+    end[root.size] = UINT8_MAX;
+    const struct access_span span = access_span_of_range(root, slice_make(end, root.size + 1));
+    struct access_view view;
+    access_view_open(&view, call);
+    const bool is_covered = access_view_covers(&view, &span, ACCESS_READ);
+    access_view_close(&view);
+    return is_covered;
+}
+
+// A raw write needs a grant only for its own key, but a duplicate names another document.
+void data__explain_refusal(const struct data_answer *answer, struct rpc_error *error) {
+    const struct router_result *result = answer->result;
+    error->reason = result->reason != NULL && result->reason[0] != 0 ? result->reason : NULL;
+    error->field = result->field;
+    error->limit = result->limit;
+    if (result->key.size > SHARD_KEYSPACE_PREFIX_SIZE) { error->key = shard_user_key(result->key); }
+    const bool names_other =
+        error->reason != NULL && (strcmp(error->reason, PROTO_REASON_DUPLICATE) == 0 ||
+                                  strcmp(error->reason, PROTO_REASON_UNREADABLE_DOCUMENT) == 0);
+    if (names_other && answer->kind == COMMAND_COMMIT &&
+        !may_read_collection(answer->call, result->key)) {
+        error->message = SLICE_LITERAL("another document has this value in a unique index");
+    }
+}
+
+// The restore may have ended, and renamed the keyspace, without this node having heard of it.
+enum status data__permit_staging(const struct data_scratch *scratch,
+                                 const struct command_commit *commit,
+                                 struct data_refusal *refusal) {
+    if (!directory_is_stale(scratch->directory)) { return STATUS_OK; }
+    for (uint32_t i = 0; i < commit->mutation_count; i++) {
+        if (collection_key_is_candidate(commit->mutations[i].key)) {
+            return data__refuse(refusal, STATUS_UNAVAILABLE, NULL, 0,
+                                "a restore may still be filling this keyspace, but this node's "
+                                "catalog may be out of date");
         }
     }
     return STATUS_OK;

@@ -19,7 +19,7 @@
 // one, and returns the stored user. So either a request reserves a key before that is closed, and
 // whoever closes it finds the request's private ID, or the request never runs.
 //
-// The steps reuse the caller's call, so gateway_cancel works throughout.
+// The steps reuse the caller's call, so collection_withdraw works throughout.
 #include "api/data/answers.h"
 #include "api/data/data_internal.h"
 #include "dataplane/base/assert.h"
@@ -41,6 +41,11 @@ static bool has_outcome(const struct router_result *result, struct command_outco
     struct codec_reader r;
     codec_reader_init(&r, result->payload);
     return result->status == STATUS_OK && command_outcome_decode(&r, out) == STATUS_OK;
+}
+
+bool data__is_aborted(const struct router_result *result) {
+    struct command_outcome outcome;
+    return has_outcome(result, &outcome) && outcome.status == STATUS_CANCELLED;
 }
 
 static bool is_certified(const struct router_result *result) {
@@ -323,9 +328,19 @@ static void finish_with(struct data_settle *self, struct router_call *call,
 
 // --- Steps ---
 
+void data__admit(struct data *data, struct router_call *call, const struct data_asker *asker) {
+    if (call->kind != COMMAND_COMMIT || asker->is_staging) {
+        gateway_admit(data->config.gateway, call, asker->rate_mode);
+    } else if (asker->start_commit != NULL) {
+        asker->start_commit(call);
+    } else {
+        collection_admit(data->config.collections, call, asker->rate_mode);
+    }
+}
+
 static void start_request(struct data_settle *self, struct data *data, struct router_call *call) {
     prepare_request(self, call);
-    gateway_admit(data->config.gateway, call, self->asker.rate_mode);
+    data__admit(data, call, &self->asker);
 }
 
 // One shard is enough if every request with the ID must pass it. That holds for the ID key of a

@@ -28,7 +28,8 @@
 
 static void data_transact_tell_slow(struct data_transact *state) {
     static const char *const methods[DATA_TRANSACT_KIND_COUNT] = {
-        "Unknown", "Begin", "Get", "Scan", "Write", "Commit", "Rollback"};
+        "Unknown", "Begin",    "Get",    "Scan",     "Write",
+        "Commit",  "Rollback", "DocGet", "DocWrite", "DocFind"};
     const struct data_slow slow = {
         .stream = "Transact",
         .method = methods[state->request.kind],
@@ -45,6 +46,8 @@ static void data_transact_done_with_request(struct data_transact *state) {
     }
     if (state->scratch != NULL) { data__scratch_give(state->data, state->scratch); }
     state->scratch = NULL;
+    data__doc_destroy(state->request.doc);
+    state->request.doc = NULL;
     buf_deinit(&state->fold);
     rpc_drop_message(rpc_call_of(state));
     rpc_pool_resize(rpc_call_of(state), RPC_POOL_REQUESTS, &state->request_size, 0);
@@ -156,11 +159,11 @@ uint64_t data__transact_deadline(const struct data_transact *state) {
 }
 
 // Only a transaction's first call can be refused.
-static enum gateway_rate_mode rate_mode(const struct data_transact *state) {
+enum gateway_rate_mode data__transact_rate_mode(const struct data_transact *state, bool commits) {
     if (state->is_catching_up) { return GATEWAY_RATE_FREE; }
     if (state->first_read_ns == 0) { return GATEWAY_RATE_NEW; }
-    return state->call.kind == COMMAND_COMMIT || state->call.holds_claims ? GATEWAY_RATE_URGENT
-                                                                          : GATEWAY_RATE_ONGOING;
+    return commits || gateway_claim_holds_keys(&state->hold) ? GATEWAY_RATE_URGENT
+                                                             : GATEWAY_RATE_ONGOING;
 }
 
 void data__transact_start(struct data_transact *state, enum command_kind kind, struct slice key,
@@ -179,10 +182,13 @@ void data__transact_start(struct data_transact *state, enum command_kind kind, s
     }
     state->running = true;
     data__count(state->data, kind);
-    const struct data_asker asker = {.user = data__user(state->scratch, state->txn),
-                                     .rate_mode = rate_mode(state)};
+    const struct data_asker asker = {
+        .user = data__user(state->scratch, state->txn),
+        .is_staging = kind == COMMAND_COMMIT &&
+                      directory_is_staging(state->scratch->directory, state->keyspace),
+        .rate_mode = data__transact_rate_mode(state, kind == COMMAND_COMMIT)};
     data__settle_begin(&state->settle, state->data, &state->call, state->txn, asker);
-    gateway_admit(state->data->config.gateway, &state->call, asker.rate_mode);
+    data__admit(state->data, &state->call, &asker);
 }
 
 static bool data_transact_resize(struct data_transact *state, enum rpc_pool pool, uint64_t *charged,
@@ -306,6 +312,10 @@ static enum status data_transact_encode_commit(struct data_transact *state) {
         refusal->limit = COMMAND_OPS_MAX;
         return st;
     }
+    if (directory_is_staging(scratch->directory, state->keyspace)) {
+        st = data__permit_staging(scratch, &commit, refusal);
+        if (st != STATUS_OK) { return st; }
+    }
     state->home = commit.mutation_count > 0 ? commit.mutations[0].key : commit.conditions[0].key;
     struct codec_writer w = codec_rewrite(&scratch->encoded);
     command_trace_encode(&w, &state->trace, &commit);
@@ -346,8 +356,17 @@ static void data_transact_commit(struct data_transact *state) {
 
 static void data_transact_answer_error(struct data_transact *state, enum command_kind kind,
                                        const struct router_result *result) {
-    const struct data_answer answer = {kind, state->txn, result, .commit = state->call.payload};
+    const struct data_answer answer = {kind, state->txn, result, .commit = state->call.payload,
+                                       .call = rpc_call_of(state)};
     data_transact_fail_commit(state, data__result_error(&answer));
+}
+
+bool data__transact_resume(struct data_transact *state) {
+    state->running = false;
+    if (!state->ended[DATA_TRANSACT_CANCELLED]) { return true; }
+    data_transact_done_with_request(state);
+    data_transact_finish(state);
+    return false;
 }
 
 static void data_transact_done(struct router_call *call, const struct router_result *result) {
@@ -357,12 +376,7 @@ static void data_transact_done(struct router_call *call, const struct router_res
         return;
     }
     const struct data_answer answer = {call->kind, state->txn, .result = result};
-    state->running = false;
-    if (state->ended[DATA_TRANSACT_CANCELLED]) {
-        data_transact_done_with_request(state);
-        data_transact_finish(state);
-        return;
-    }
+    if (!data__transact_resume(state)) { return; }
     if (state->is_catching_up) {
         data__transact_caught_up(state, result);
         return;
@@ -405,6 +419,9 @@ static void data_transact_act(struct data_transact *state) {
         return;
     case DATA_TRANSACT_GET:
     case DATA_TRANSACT_SCAN:
+    case DATA_TRANSACT_DOC_GET:
+    case DATA_TRANSACT_DOC_WRITE:
+    case DATA_TRANSACT_DOC_FIND:
         data__transact_lock(state);
         return;
     case DATA_TRANSACT_WRITE:
@@ -428,6 +445,9 @@ static void data_transact_run(struct loop_task *task) {
     struct rpc_call *call = rpc_call_of(state);
     if (state->finished) {
         data_transact_done_with_request(state);
+    } else if (!data__transact_check_doc(state, true)) {
+        loop_post_completion(state->data->config.loop, task);
+        return;
     } else if (state->refusal.status != STATUS_OK) {
         data__transact_refuse(state);
     } else {
@@ -445,7 +465,11 @@ static void data_transact_end_run(struct loop_task *task) {
     state->ended[end->end] = true;
     if (state->running && end->end == DATA_TRANSACT_CANCELLED) {
         MARK("data.transact.cancelled");
-        gateway_cancel(state->data->config.gateway, &state->call);
+        if (state->is_in_doc) {
+            data__doc_cancel(state->request.doc);
+        } else {
+            collection_withdraw(state->data->config.collections, &state->call);
+        }
     } else if (state->holding && end->end == DATA_TRANSACT_CANCELLED) {
         state->holding = false;
         data_transact_done_with_request(state);
@@ -517,6 +541,7 @@ static void data_transact_message(void *ctx, struct rpc_call *call, struct slice
     if (rpc_call_is_nested(call)) {
         data_transact_run(&state->task);  // already on the loop
     } else {
+        (void)data__transact_check_doc(state, false);
         loop_post_completion(data->config.loop, &state->task);
     }
 }

@@ -8,7 +8,7 @@
 // See:        api/data/transact.c
 #pragma once
 
-#include "api/data/data_internal.h"
+#include "api/data/doc.h"
 #include "txn/gateway/gateway_claim.h"
 #include "txn/interactive/interactive_retry.h"
 
@@ -92,12 +92,14 @@ struct data_transact {
     struct data_refusal refusal;  // status OK = to be done
     struct slice home;            // commit: the key whose shard keeps the outcome
     struct interactive_scan scan;
+    struct collection_txn lent;  // to a collection call
     struct proto_writer reply;
     size_t rows_mark;
     struct buf out;
     struct buf fold;
     // The loop's.
     bool running;        // the gateway has the request
+    bool is_in_doc;      // it runs as request.doc, and not as `call`
     bool holding;        // keys are being taken for it
     bool must_catch_up;  // with automatic locks, once they are held
     bool is_catching_up;
@@ -126,6 +128,9 @@ void data__transact_refused(struct data_refusal *out, enum status st, const char
 // Charges the buffer and the reply so far. Sets state->refusal if it returns false.
 bool data__transact_charge(struct data_transact *state);
 uint64_t data__transact_deadline(const struct data_transact *state);
+enum gateway_rate_mode data__transact_rate_mode(const struct data_transact *state, bool commits);
+// Call it when what was running has ended. Returns false if that has ended a canceled stream.
+bool data__transact_resume(struct data_transact *state);
 // Starts what scratch->encoded holds.
 void data__transact_start(struct data_transact *state, enum command_kind kind, struct slice key,
                           struct slice key_high);
@@ -135,7 +140,9 @@ void data__transact_start(struct data_transact *state, enum command_kind kind, s
 // Returns the snapshot, or what chooses it, for a read of the keys from `low` to `high`.
 struct command_snapshot data__transact_snapshot(struct data_transact *state, struct slice low,
                                                 struct slice high);
-// Takes the result of that read. Returns false if it has failed the transaction instead.
+// Takes the result of that read. Returns false if the snapshot is stale.
+bool data__transact_adopt_snapshot(struct data_transact *state, const struct router_result *result);
+// The same, and then it has failed the transaction.
 bool data__transact_take_snapshot(struct data_transact *state, const struct router_result *result);
 // Begins to catch up with every shard, if earlier attempts were stale. Returns whether it does.
 bool data__transact_pin(struct data_transact *state);
@@ -147,9 +154,16 @@ void data__transact_lock(struct data_transact *state);
 void data__transact_held(struct gateway_claim *hold, const struct router_result *result);
 void data__transact_caught_up(struct data_transact *state, const struct router_result *result);
 
+// --- transact_doc.c ---
+
+// Validates the JSON of a collection call, if the request is one, and may set state->refusal. On
+// the loop, it returns false if it has to continue in the next turn. Any thread.
+bool data__transact_check_doc(struct data_transact *state, bool is_on_loop);
+void data__transact_doc(struct data_transact *state);
+
 // --- transact_read.c ---
 
-// Runs the get or scan.
+// Runs the get, scan or collection call.
 void data__transact_read(struct data_transact *state);
 // What the shards said.
 void data__transact_put_rows(struct data_transact *state, struct slice payload,

@@ -177,7 +177,9 @@ static void data_transact_scan(struct data_transact *state) {
 
 void data__transact_read(struct data_transact *state) {
     if (data__transact_pin(state)) { return; }
-    if (state->request.kind == DATA_TRANSACT_GET) {
+    if (state->request.doc != NULL) {
+        data__transact_doc(state);
+    } else if (state->request.kind == DATA_TRANSACT_GET) {
         data_transact_get(state);
     } else {
         data_transact_scan(state);

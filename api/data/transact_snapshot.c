@@ -80,27 +80,35 @@ static void fail_as_stale(struct data_transact *state) {
                                  "the transaction began, but is not in its snapshot; retry the "
                                  "transaction"),
         .key = is_one_key ? shard_user_key(call->key) : SLICE_EMPTY};
-    state->recency.has_failed = true;
     data__transact_fail(state, &error);
 }
 
-bool data__transact_take_snapshot(struct data_transact *state, const struct router_result *result) {
+bool data__transact_adopt_snapshot(struct data_transact *state,
+                                   const struct router_result *result) {
     if (!state->recency.is_certain && !note_contact(state, result)) {
         // The retry starts from this node's clock, which has followed the leader's.
-        fail_as_stale(state);
+        state->recency.has_failed = true;
         return false;
     }
     // In a strict keyspace, the first read has taken the floor of the whole transaction.
     if (state->snapshot.v == 0) {
         state->snapshot = state->call.floor = result->certificate.timestamp;
     }
+    if (state->first_read_ns == 0) { state->first_read_ns = data__now(state->data); }
+    state->buffer.now = hlc_larger(state->begin, state->snapshot);
+    return true;
+}
+
+bool data__transact_take_snapshot(struct data_transact *state, const struct router_result *result) {
+    if (!data__transact_adopt_snapshot(state, result)) {
+        fail_as_stale(state);
+        return false;
+    }
     if (state->snapshot.v == 0) {
         data__transact_fail_status(state, STATUS_CORRUPT,
                                    "the shard did not return a snapshot timestamp");
         return false;
     }
-    if (state->first_read_ns == 0) { state->first_read_ns = data__now(state->data); }
-    state->buffer.now = hlc_larger(state->begin, state->snapshot);
     return true;
 }
 

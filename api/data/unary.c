@@ -7,7 +7,6 @@
 #include "api/data/answers.h"
 #include "api/data/data_internal.h"
 #include "dataplane/base/mark.h"
-#include "txn/gateway/gateway_rate.h"
 
 #include <protobuf-c/protobuf-c.h>
 
@@ -49,7 +48,8 @@ static void data_unary_answer(struct data_unary *state, enum command_kind kind,
                                  state->positions,
                                  .key = state->call.key,
                                  .skips_default_ttl = state->skips_default_ttl,
-                                 .is_raw = state->is_raw};
+                                 .is_raw = state->is_raw,
+                                 .call = call};
     struct rpc_error error;
     if (data__is_slow(data, &state->timer)) {
         struct data_slow slow = data__slow_of(&state->call, result->status);
@@ -96,7 +96,7 @@ static void data_unary_run(struct loop_task *task) {
     }
     data__count(state->data, state->asker.settles ? COMMAND_TXN_STATUS : state->call.kind);
     data__settle_begin(&state->settle, state->data, &state->call, state->txn, state->asker);
-    gateway_admit(state->data->config.gateway, &state->call, GATEWAY_RATE_NEW);
+    data__admit(state->data, &state->call, &state->asker);
 }
 
 // --- On a poller ---

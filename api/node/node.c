@@ -304,6 +304,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     config.env = &self->machine;
     config.trace_events = NODE_TRACE_EVENTS;
     node_memory_configure(&config, self->options.memory_mb);
+    config.commit_size_max = self->options.commit_size_max;
     if (self->options.log_size != 0) { config.budgets.log_size = self->options.log_size; }
     config.clock_floor = self->mark.mark;
     if (hlc_before(hlc_from_wall(env_wall_us(&self->machine)), self->mark.mark)) {

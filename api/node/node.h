@@ -29,10 +29,11 @@ struct node_options {
     int32_t latitude_microdegrees;
     int32_t longitude_microdegrees;
     bool insecure;
-    struct tls_keeper *tls;  // NULL: plain text; borrowed until destroy
-    bool plain_peers;        // with tls: nodes without it are peers too
-    bool alone;              // a new data directory becomes a cluster of one without being asked
-    uint64_t memory_mb;      // see memory_shares.h; 0 = no limit
+    struct tls_keeper *tls;    // NULL: plain text; borrowed until destroy
+    bool plain_peers;          // with tls: nodes without it are peers too
+    bool alone;                // a new data directory becomes a cluster of one without being asked
+    uint64_t memory_mb;        // see memory_shares.h; 0 = no limit
+    uint64_t commit_size_max;  // 0 = the largest
     uint64_t cache_size;
     uint64_t write_buffer_size;
     uint64_t log_write_buffer_size;

@@ -38,6 +38,11 @@ enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_home
 #define PROTO_REASON_SET_FULL            "SET_FULL"
 #define PROTO_REASON_QUOTA_EXCEEDED      "QUOTA_EXCEEDED"
 #define PROTO_REASON_RATE_LIMITED        "RATE_LIMITED"
+#define PROTO_REASON_INVALID_JSON        "INVALID_JSON"
+#define PROTO_REASON_TOO_DEEP            "TOO_DEEP"
+#define PROTO_REASON_TOO_LONG            "TOO_LONG"
+#define PROTO_REASON_DUPLICATE           "DUPLICATE"
+#define PROTO_REASON_UNREADABLE_DOCUMENT "UNREADABLE_DOCUMENT"
 
 // The metadata that carries an epoch, and the `field` of a refusal that is due to it.
 #define PROTO_EPOCH_KEY "lightcone-epoch"

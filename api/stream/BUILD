@@ -47,6 +47,7 @@ lightcone_cc_library(
         "//api/proto:wire",
         "//api/rpc",
         "//dataplane/base",
+        "//txn/collection",
         "//txn/command",
         "//txn/gateway",
         "//txn/watch:watch_batch",

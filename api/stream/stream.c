@@ -7,7 +7,7 @@
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/tables.h"
-#include "txn/gateway/gateway_rate.h"
+#include "txn/collection/collection.h"
 
 enum { REQUEST = 1, HALF_CLOSED = 2, WRITABLE = 4, END = 8, CANCELED = 16 };
 enum {
@@ -193,8 +193,8 @@ void stream__call(struct stream *self, struct router_call *call) {
     call->deadline_ns = data_step_deadline_ns(loop_monotonic_ns(), rpc_call_of(self));
     call->privileged = rpc_call_is_privileged(rpc_call_of(self));
     // Every Acquire ends with a commit. Watching and waiting are free.
-    if (call->kind == COMMAND_COMMIT &&
-        gateway_rate_takes(node_core_gateway(self->core), call, GATEWAY_RATE_NEW)) {
+    if (call->kind == COMMAND_COMMIT) {
+        collection_admit(node_core_collections(self->core), call, GATEWAY_RATE_NEW);
         return;
     }
     gateway_start(node_core_gateway(self->core), call);

@@ -8,6 +8,7 @@
 #include "api/stream/lock_wait.h"
 #include "api/stream/stream_internal.h"
 #include "dataplane/base/minmax.h"
+#include "txn/collection/collection.h"
 
 #include <stddef.h>
 #include <string.h>
@@ -352,7 +353,7 @@ static void end(struct stream *stream) {
     struct waiter *self = (struct waiter *)stream;
     if (self->is_calling) {
         self->is_calling = false;
-        gateway_cancel(node_core_gateway(stream->core), &self->call);
+        collection_withdraw(node_core_collections(stream->core), &self->call);
     }
     close_watch(self);
     leave_line(self, LOCK_EXIT_DONE);

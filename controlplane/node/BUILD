@@ -43,6 +43,7 @@ lightcone_cc_library(
         "//storage/raftlog",
         "//txn/apply",
         "//txn/changes",
+        "//txn/collection",
         "//txn/gateway",
         "//txn/homes",
         "//txn/router",

@@ -27,6 +27,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/replica/replica_recover.h"
 #include "dataplane/replica/replica_room.h"
+#include "txn/collection/collection.h"
 
 enum {
     NODE_COLLECT_MAX = 200,  // kept outcomes looked at in one round of gossip
@@ -230,6 +231,7 @@ static uint64_t requests_deadline_ns(const struct node_core *self) {
 uint64_t node_core_deadline_ns(const struct node_core *self) {
     uint64_t at = min_u64(replica_table_deadline_ns(self->lane.table), requests_deadline_ns(self));
     at = min_u64(at, gateway_deadline_ns(self->lane.gateway));
+    at = min_u64(at, collection_deadline_ns(self->lane.collections));
     at = min_u64(at, timers_deadline_ns(&self->lane.timers));
     at = min_u64(at, timers_deadline_ns(&self->task_timers));
     return min_u64(at, node_disk_deadline_ns(self->disk));
@@ -259,6 +261,7 @@ void node_core_turn(struct node_core *self) {
     apply_begin_turn(self->lane.apply, self->config.turn_steps);
     node_disk_turn(self->disk);
     node_skew_turn(self->clock, false);
+    (void)collection_on_time(self->lane.collections);  // once, so that its calls can yield
     bool again = true;
     for (uint32_t pass = 0; again; pass++) {
         participant_turn(self->lane.participant);

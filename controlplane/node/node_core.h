@@ -73,8 +73,9 @@ struct node_core_config {
     bool samples_heat;           // for `shard hot`
     uint32_t shard_pending_max;  // proposals in flight per shard
     uint64_t shard_pending_size_max;
-    uint64_t memory_mb;     // see memory_shares.h; 0 = no limit
-    uint64_t trim_lag_max;  // see replica_table_config
+    uint64_t memory_mb;        // see memory_shares.h; 0 = no limit
+    uint64_t commit_size_max;  // see collection_config
+    uint64_t trim_lag_max;     // see replica_table_config
     struct replica_budgets budgets;
     uint64_t snapshot_bytes_per_s;     // 0 = no bound
     uint32_t snapshot_chunk_size;      // 0 = the default
@@ -182,6 +183,7 @@ struct router *node_core_router(struct node_core *self);
 struct participant *node_core_participant(struct node_core *self);
 // Where clients' requests go.
 struct gateway *node_core_gateway(struct node_core *self);
+struct collection_service *node_core_collections(struct node_core *self);
 struct subscriptions *node_core_subscriptions(struct node_core *self);
 struct watches *node_core_watches(struct node_core *self);
 struct dispatch *node_core_dispatch(struct node_core *self);

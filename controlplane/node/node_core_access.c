@@ -37,6 +37,10 @@ struct gateway *node_core_gateway(struct node_core *self) {
     return self->lane.gateway;
 }
 
+struct collection_service *node_core_collections(struct node_core *self) {
+    return self->lane.collections;
+}
+
 struct trace *node_core_trace(struct node_core *self) {
     return self->lane.trace;
 }

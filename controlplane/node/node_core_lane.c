@@ -15,6 +15,7 @@
 #include "dataplane/base/memory_shares.h"
 #include "txn/apply/apply_remnant.h"
 #include "txn/apply/apply_sweep.h"
+#include "txn/collection/collection.h"
 
 #include <assert.h>
 
@@ -289,6 +290,7 @@ static bool is_partitioned(void *ctx, struct shard_id shard) {
 }
 
 void node_core__create_gateway(struct node_core *self) {
+    enum { SCHEMA_CACHE_DIVISOR = 32 };
     struct participant_config participant = {
         .self = self->config.self.id,
         .env = self->config.env,
@@ -352,12 +354,22 @@ void node_core__create_gateway(struct node_core *self) {
         .trace = self->lane.trace,
     };
     self->host.gateway = self->lane.gateway = gateway_create(&gateway);
+    const uint64_t pool_size = memory_share(MEMORY_TRANSACTIONS, self->config.memory_mb);
+    self->lane.collections = collection_create(
+        &(struct collection_config){.env = self->config.env,
+                                    .hlc = &self->hlc,
+                                    .gateway = self->lane.gateway,
+                                    .commit_size_max = self->config.commit_size_max,
+                                    .memory_size_max = pool_size,
+                                    .cache_size_max = pool_size / SCHEMA_CACHE_DIVISOR});
     apply_on_unforgotten(self->lane.apply, (struct apply_unforgotten_sink){on_unforgotten, self});
 }
 
 void node_core__destroy_gateway(struct node_core *self) {
     struct node_lane *lane = &self->lane;
     node_stamps_stop(lane->stamps);
+    collection_destroy(lane->collections);
+    lane->collections = NULL;
     gateway_destroy(lane->gateway);
     lane->gateway = self->host.gateway = NULL;
     router_destroy(lane->router);

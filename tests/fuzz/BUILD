@@ -9,6 +9,7 @@ lightcone_cc_library(
     srcs = [
         "backup_targets.c",
         "command_targets.c",
+        "doc_targets.c",
         "etcd_targets.c",
         "fuzz.c",
         "ledger_targets.c",

@@ -34,6 +34,7 @@ extern const struct fuzz_target fuzz_command_targets[];
 extern const struct fuzz_target fuzz_state_targets[];
 extern const struct fuzz_target fuzz_text_targets[];
 extern const struct fuzz_target fuzz_request_targets[];
+extern const struct fuzz_target fuzz_doc_targets[];
 extern const struct fuzz_target fuzz_router_targets[];
 extern const struct fuzz_target fuzz_backup_targets[];
 extern const struct fuzz_target fuzz_segment_targets[];
@@ -48,3 +49,6 @@ void fuzz_write_seeds(const char *directory);
 
 // Text for parsers that want a C string; bytes behind a NUL are not seen. mem_free it.
 char *fuzz_text(struct slice input);
+
+// Returns a Data service that only decodes, with the keyspace "t".
+struct data *fuzz_data_service(void);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Requests of clients from their protobuf bytes on. What the Data service lets through must be a
 // command that every replica takes.
-#include "api/data/data_internal.h"
+#include "api/data/doc.h"
 #include "api/data/scan.h"
 #include "api/proto/lightcone.pb-c.h"
 #include "api/stream/effect_wire.h"
@@ -13,7 +13,7 @@
 
 enum { KEYSPACE = 7, BUF_MAX = 32 << 20 };
 
-static struct data *data_of_fuzz(void) {
+struct data *fuzz_data_service(void) {
     static struct data data;
     if (data.config.commit_size_max != 0) { return &data; }
     data.config.commit_size_max = SHARD_COMMIT_SIZE_MAX;
@@ -85,7 +85,7 @@ static void decode_uses(const struct data_transact_request *request) {
 }
 
 static void run_data(struct slice in) {
-    struct data *data = data_of_fuzz();
+    struct data *data = fuzz_data_service();
     struct data_scratch *scratch = data__scratch_take(data);
     decode_unary(scratch, in);
     buf_reset(&scratch->full_keys);
@@ -99,6 +99,7 @@ static void run_data(struct slice in) {
             request.kind == DATA_TRANSACT_COMMIT) {
             decode_uses(&request);
         }
+        data__doc_destroy(request.doc);
     }
     data__scratch_give(data, scratch);
 }

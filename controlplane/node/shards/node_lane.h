@@ -30,6 +30,7 @@ struct node_lane {
     struct changes *changes;
     struct router *router;
     struct gateway *gateway;
+    struct collection_service *collections;
     struct trace *trace;  // NULL = nothing is recorded
     struct heat *heat;    // likewise
 

@@ -6,6 +6,7 @@ lightcone_cc_library(
     name = "fake_node",
     testonly = True,
     srcs = [
+        "fake_collection.c",
         "fake_node.c",
         "fake_rate.c",
     ],
@@ -18,6 +19,7 @@ lightcone_cc_library(
         "//api/rpc",
         "//dataplane/base",
         "//dataplane/loop",
+        "//txn/collection",
         "//txn/command",
     ],
 )
@@ -26,6 +28,15 @@ lightcone_cc_test(
     name = "directory_test",
     srcs = ["directory_test.c"],
     deps = ["//api/data"],
+)
+
+lightcone_cc_test(
+    name = "doc_decode_test",
+    srcs = ["doc_decode_test.c"],
+    deps = [
+        "//api/data",
+        "//dataplane/base",
+    ],
 )
 
 lightcone_cc_test(

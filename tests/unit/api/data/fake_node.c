@@ -656,6 +656,7 @@ static void fake_serve(struct fake_node *self, uint32_t items_max, struct rpc_co
     struct data_config data = {.server = self->server,
                                .loop = self->loop,
                                .gateway = &self->gateway,
+                               .collections = (void *)&self->gateway,  // see fake_collection.c
                                .hlc = &self->hlc,
                                .env = &self->env,
                                .self = {1},
