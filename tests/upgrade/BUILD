@@ -109,6 +109,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "collections_test",
+    data = VERSIONS,
+    tags = ["full"],
+)
+
+cluster_test(
     name = "digest_test",
     data = VERSIONS,
     tags = ["full"],

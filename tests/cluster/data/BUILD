@@ -27,6 +27,10 @@ cluster_suite(
         "thin_streams_test",
     ],
     slow = {
+        "collection_test": [
+            "RestoreTest",
+            "ThreeNodesTest",
+        ],
         "error_reasons_test": ["SlowTest"],
         "hello_test": ["StartTest.test_an_admin_change_in_doubt_must_not_be_resent"],
         "partial_test": ["FaultTest"],
