@@ -5,6 +5,7 @@
 #include "txn/command/command.h"
 #include "txn/command/command_act.h"
 #include "txn/command/command_claim.h"
+#include "txn/command/command_completion.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_outbox.h"
@@ -97,6 +98,11 @@ static void seed_commit(const struct fuzz_seeds *seeds) {
     struct command_stamp stamp;
     command_stamp_init(&stamp, SLICE_LITERAL("user"), SLICE_LITERAL("note"));
     command_stamp_encode(&w, &stamp);
+    put_commit(&w);
+    fuzz_seed_buf(seeds, &buf);
+    command_completion_encode(
+        &w, &(struct command_completion){
+                .has_hashes = true, .schema_at = {9}, .assumption_count = 1, .moves_home = true});
     put_commit(&w);
     fuzz_seed_buf(seeds, &buf);
     buf_deinit(&buf);

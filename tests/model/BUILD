@@ -45,3 +45,9 @@ script_test(
     src = "revisions.py",
     tags = ["full"],
 )
+
+script_test(
+    name = "cutoffs_test",
+    src = "cutoffs.py",
+    tags = ["full"],
+)

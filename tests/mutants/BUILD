@@ -67,6 +67,7 @@ PROGRAMS = [
     "//tests/unit/storage/snapshot:snapshot_stage_test",
     "//tests/unit/storage/snapshot:snapshot_test",
     "//tests/unit/txn/apply:apply_absorb_test",
+    "//tests/unit/txn/apply:apply_cutoff_test",
     "//tests/unit/txn/apply:apply_defer_test",
     "//tests/unit/txn/apply:apply_effect_test",
     "//tests/unit/txn/apply:apply_expiry_test",

@@ -387,7 +387,10 @@ bool command_commit_has_reads(struct slice encoded) {
 enum status command_commit_open(struct command_commit_reader *self, struct slice encoded) {
     *self = (struct command_commit_reader){0};
     struct codec_reader *r = &self->reader;
-    codec_reader_init(r, command_commit_bare(encoded));
+    uint32_t assumptions = 0;
+    codec_reader_init(r, command__may_have_prefix(encoded)
+                             ? command__skip_prefix(encoded, &assumptions)
+                             : encoded);
     uint8_t format = codec_get_u8(r);
     if (format == RESTORE_FORMAT) {
         self->restore.id = codec_get_u32(r);
@@ -411,7 +414,7 @@ enum status command_commit_open(struct command_commit_reader *self, struct slice
     const uint64_t count = each_ok ? reads + conditions + mutations : 0;
     const bool counts_ok = count > 0 && count <= COMMAND_OPS_MAX &&
                            count <= codec_remaining(r) / OP_SIZE_MIN && reads_too == (reads > 0) &&
-                           reads_too == (self->snapshot.v != 0);
+                           reads_too == (self->snapshot.v != 0) && assumptions <= conditions;
     if (r->status != STATUS_OK || !counts_ok || txn_id_is_zero(self->txn)) {
         codec_fail(r);
         return r->status;
@@ -534,10 +537,6 @@ bool command_commit_each(struct command_commit_reader *self, struct command_muta
 enum status command_commit_verify(struct slice encoded) {
     struct command_commit_reader reader;
     enum status st = command_commit_open(&reader, encoded);
-    if (command__may_have_prefix(encoded) &&
-        command_completion_of(encoded).assumption_count > reader.condition_count) {
-        return STATUS_CORRUPT;
-    }
     for (uint32_t i = 0; st == STATUS_OK && i < reader.read_count; i++) {
         struct command_span read;
         st = command_commit_next_read(&reader, &read);

@@ -2,7 +2,7 @@
 // completion: u8 format | u8 flags [| u64 request hash | u64 sent hash] [| u64 schema_at]
 //             [| varint assumptions] [| u32 rejection]
 //
-// Assumptions are encoded as ordinary conditions, so routing, locks and receipts need not know them.
+// Assumptions are encoded as ordinary conditions, so routing and locks need not know them.
 #include "txn/command/command_completion.h"
 
 #include "dataplane/base/assert.h"

@@ -49,6 +49,8 @@ struct slice command__after_stamp(struct slice commit);
 // Returns the size of the registration with which the bytes begin; 0 = there is none.
 size_t command__registration_decode(struct slice bytes, struct command_registration *out);
 struct slice command__after_registration(struct slice commit);
+// Returns the bare commit, and its number of assumptions unless that pointer is NULL.
+struct slice command__skip_prefix(struct slice commit, uint32_t *out_assumptions);
 // Returns the size of the completion with which the bytes begin; 0 = there is none.
 size_t command__completion_decode(struct slice bytes, struct command_completion *out);
 

@@ -58,14 +58,17 @@ struct slice command__after_registration(struct slice commit) {
 }
 
 // Not inlined, so that a commit without a prefix needs no stack frame.
-__attribute__((noinline)) static struct slice skip_prefix(struct slice commit) {
+__attribute__((noinline)) struct slice command__skip_prefix(struct slice commit,
+                                                            uint32_t *out_assumptions) {
     const struct slice rest = command__after_registration(commit);
-    const size_t size = command__completion_decode(rest, &(struct command_completion){0});
+    struct command_completion completion;
+    const size_t size = command__completion_decode(rest, &completion);
+    if (out_assumptions != NULL) { *out_assumptions = completion.assumption_count; }
     return slice_make(rest.data + size, rest.size - size);
 }
 
 struct slice command_commit_bare(struct slice commit) {
-    return command__may_have_prefix(commit) ? skip_prefix(commit) : commit;
+    return command__may_have_prefix(commit) ? command__skip_prefix(commit, NULL) : commit;
 }
 
 size_t command_commit_extra_size(struct slice commit) {

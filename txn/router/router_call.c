@@ -17,7 +17,6 @@
 // route only updates the map.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "txn/command/command_completion.h"
 #include "txn/router/router_count.h"
 #include "txn/router/router_internal.h"
 
@@ -337,6 +336,19 @@ static uint32_t retry_after_ms(const struct command_response *response) {
     return named ? codec_load_u32(response->payload.data) : 0;
 }
 
+// Unlike a stale read, these conflicts may be gone when an unanswered copy of the commit arrives.
+static bool may_pass_later(const struct router_slot *slot,
+                           const struct command_response *response) {
+    if (slot->call->kind != COMMAND_COMMIT || response->status != STATUS_ABORTED_RETRY) {
+        return false;
+    }
+    struct codec_reader r;
+    struct command_txn_answer answer;
+    codec_reader_init(&r, response->payload);
+    return command_txn_answer_decode(&r, &answer) == STATUS_OK &&
+           (answer.reason == COMMAND_REASON_ASSUMPTION || answer.reason == COMMAND_REASON_CUTOFF);
+}
+
 static void finish_with(struct router_slot *slot, enum status status,
                         const struct command_response *response) {
     const bool uncertain = status == STATUS_OK && response->uncertain.v != 0;
@@ -348,11 +360,7 @@ static void finish_with(struct router_slot *slot, enum status status,
                                          .uncertain = response->uncertain,
                                          .bounds = response->bounds,
                                          .retry_after_ms = retry_after_ms(response)};
-    // Unlike a stale read, a failed assumption may hold again when an unanswered copy arrives.
-    const bool may_hold_later = status == STATUS_ABORTED_RETRY &&
-                                slot->call->kind == COMMAND_COMMIT &&
-                                command_completion_of(slot->call->payload).assumption_count > 0;
-    if (slot->call->is_once_only || may_hold_later) {
+    if (slot->call->is_once_only || may_pass_later(slot, response)) {
         slot->call->maybe_applied = slot->maybe_applied;
     }
     router__finish(slot, &result);

@@ -63,6 +63,7 @@ lightcone_cc_library(
     ],
 ) for name in [
     "apply_absorb_test",
+    "apply_cutoff_test",
     "apply_flatten_test",
     "apply_receipt_test",
 ]]

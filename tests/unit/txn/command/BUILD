@@ -14,6 +14,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 ) for name in [
     "command_claim_test",
     "command_commit_test",
+    "command_completion_test",
     "command_expiry_test",
     "command_gate_test",
     "command_id_test",

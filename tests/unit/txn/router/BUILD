@@ -36,6 +36,7 @@ lightcone_cc_library(
     ],
 ) for name in [
     "router_clock_test",
+    "router_cutoff_test",
     "router_fault_test",
     "router_probe_test",
     "router_route_test",
