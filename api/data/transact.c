@@ -492,6 +492,7 @@ static void data_transact_end_post(struct rpc_call *call, enum data_transact_end
 // --- On a poller ---
 
 static void data_transact_write(struct data_transact *state) {
+    state->lent.has_raw_writes = true;
     state->skips_default_ttl |= state->scratch->skips_default_ttl;
     if (data__buffer_mutations(&state->buffer, state->scratch, state->scratch->operation_count,
                                "write.mutations", &state->refusal) == STATUS_OK) {

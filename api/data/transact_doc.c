@@ -66,8 +66,12 @@ static void on_done(void *ctx, const struct data_doc_reply *reply) {
 
 void data__transact_doc(struct data_transact *state) {
     struct data_doc *doc = state->request.doc;
-    state->lent = (struct collection_txn){&state->buffer, before_read, after_read, state,
-                                          .snapshot = state->snapshot};
+    state->lent = (struct collection_txn){&state->buffer,
+                                          before_read,
+                                          after_read,
+                                          state,
+                                          .snapshot = state->snapshot,
+                                          .has_raw_writes = state->lent.has_raw_writes};
     doc->data = state->data;
     doc->done = on_done;
     doc->ctx = state;
