@@ -932,6 +932,19 @@ lightcone_cc_test(
 )
 
 lightcone_cc_library(
+    name = "merge_fixture",
+    testonly = True,
+    srcs = ["merge_fixture.c"],
+    hdrs = ["merge_fixture.h"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//deploy/bazel/sys:cmocka",
+    ],
+)
+
+lightcone_cc_library(
     name = "etcd_fixture",
     testonly = True,
     srcs = [

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The guard for raw commits. It judges the state that a commit would leave, in four phases over its
-// mutations: it notes the documents, derives their entries, checks the entries and other keys that
-// the commit writes itself, and finally its changes to schemas.
+// mutations. It notes the documents and checks the range deletes, derives the documents' entries,
+// checks the entries that the commit writes itself, and finally its changes to schemas.
 #include "txn/collection/collection_guard.h"
 
 #include "dataplane/base/cluster_version.h"
@@ -33,8 +33,7 @@ static bool is_concerned(const struct command_mutation *mutation) {
     if (mutation->kind != COMMAND_DELETE_RANGE) {
         return classify(mutation).kind != COLLECTION_KEY_OTHER;
     }
-    return root_of_bound(mutation->key).size > 0 || root_of_bound(mutation->value).size > 0 ||
-           command_is_schema_key(mutation->key);
+    return root_of_bound(mutation->key).size > 0 || root_of_bound(mutation->value).size > 0;
 }
 
 // Most commits are told apart by one byte of their lowest or highest key.
@@ -119,6 +118,21 @@ static bool refuse_entry(struct collection_plan *plan, const struct collection_s
                                   "document; write the document, and the node updates its entries");
 }
 
+static bool check_entry_delete(struct collection_plan *plan, const struct collection_scope *scope,
+                               struct collection_entry entry) {
+    struct collection_cell *cell = collection__cell(plan, entry.key);
+    const struct collection_holding *held = collection__current(plan, cell, NULL);
+    if (held == NULL) { return true; }
+    const enum collection_claim claim =
+        held->is_found ? collection__claim_of(plan, scope, held->value, &entry, NULL)
+                       : COLLECTION_CLAIM_NONE;
+    if (claim == COLLECTION_CLAIM_VALID || claim == COLLECTION_CLAIM_UNREADABLE) {
+        return refuse_entry(plan, scope, entry.index);
+    }
+    collection__set(cell, (struct collection_holding){0});
+    return true;
+}
+
 static bool check_entry_put(struct collection_plan *plan, const struct collection_scope *scope,
                             const struct command_mutation *mutation,
                             struct collection_entry entry) {
@@ -133,22 +147,12 @@ static bool check_entry_put(struct collection_plan *plan, const struct collectio
     if (claim == COLLECTION_CLAIM_VALID) {
         return collection__put_entry(plan, scope, &entry, holding, entry.index->is_ready);
     }
-    return claim == COLLECTION_CLAIM_PENDING || refuse_entry(plan, scope, entry.index);
-}
-
-static bool check_entry_delete(struct collection_plan *plan, const struct collection_scope *scope,
-                               struct collection_entry entry) {
-    struct collection_cell *cell = collection__cell(plan, entry.key);
-    const struct collection_holding *held = collection__current(plan, cell, NULL);
-    if (held == NULL) { return true; }
-    const enum collection_claim claim =
-        held->is_found ? collection__claim_of(plan, scope, held->value, &entry, NULL)
-                       : COLLECTION_CLAIM_NONE;
-    if (claim == COLLECTION_CLAIM_VALID || claim == COLLECTION_CLAIM_UNREADABLE) {
-        return refuse_entry(plan, scope, entry.index);
-    }
-    collection__set(cell, (struct collection_holding){0});
-    return true;
+    if (claim == COLLECTION_CLAIM_PENDING) { return true; }
+    // A put that has already expired is a delete.
+    const bool has_expired = mutation->expiry.kind == COMMAND_EXPIRES_AT &&
+                             !hlc_before(plan->commit.snapshot, mutation->expiry.at);
+    return has_expired ? check_entry_delete(plan, scope, entry)
+                       : refuse_entry(plan, scope, entry.index);
 }
 
 static bool check_index_key(struct collection_plan *plan, const struct collection_scope *scope,
@@ -241,8 +245,8 @@ static bool take(struct collection_plan *plan, uint32_t item) {
     const struct command_mutation *mutation = &plan->commit.mutations[item % count];
     plan->key = mutation->key;
     if (mutation->kind == COMMAND_DELETE_RANGE) {
-        return phase != PHASE_CHECK || (check_cut(plan, mutation, root_of_bound(mutation->key)) &&
-                                        check_cut(plan, mutation, root_of_bound(mutation->value)));
+        return phase != PHASE_NOTE || (check_cut(plan, mutation, root_of_bound(mutation->key)) &&
+                                       check_cut(plan, mutation, root_of_bound(mutation->value)));
     }
     const struct collection_key key = classify(mutation);
     if (key.kind == COLLECTION_KEY_OTHER) { return true; }
@@ -261,8 +265,15 @@ static bool take(struct collection_plan *plan, uint32_t item) {
 
 static bool take_item(struct collection_plan *plan, uint32_t item) {
     struct collection_guarding *self = plan->op->state;
-    if (item == 0) { self->change = (struct collection_raw_change){0}; }
-    return take(plan, item);
+    const uint32_t count = plan->commit.mutation_count;
+    if (item == 0) {
+        self->change = (struct collection_raw_change){0};
+        plan->item_count = count;
+    }
+    const bool is_accepted = take(plan, item);
+    // Keys that only resemble a collection's need no further phase.
+    if (plan->cells != NULL) { plan->item_count = PHASE_COUNT * count; }
+    return is_accepted;
 }
 
 static void begin(struct collection_plan *plan) {
@@ -293,7 +304,7 @@ static void begin(struct collection_plan *plan) {
                                            conditions,
                                            mutations,
                                            reader.restore};
-    plan->item_count = PHASE_COUNT * reader.mutation_count;
+    plan->item_count = reader.mutation_count;
     plan->ranges = NULL;
     ((struct collection_guarding *)op->state)->has_noted_checks = false;
     // The client has derived its own entries from this snapshot.

@@ -159,15 +159,14 @@ static void on_conflict(struct collection_plan *self, const struct gateway_attem
 }
 
 static void note_schema_writes(struct collection_plan *self, const struct router_result *result) {
-    struct codec_reader r;
-    struct command_outcome outcome;
-    codec_reader_init(&r, result->payload);
     for (struct collection_scope *scope = self->scopes; scope != NULL; scope = scope->hh.next) {
         const struct collection_cell *cell =
             scope->must_check ? collection__find_cell(self, scope->key) : NULL;
-        struct codec_reader copy = r;
-        if (cell != NULL && cell->is_written &&
-            command_outcome_decode(&copy, &outcome) == STATUS_OK) {
+        if (cell == NULL || !cell->is_written) { continue; }
+        struct codec_reader r;
+        struct command_outcome outcome;
+        codec_reader_init(&r, result->payload);
+        if (command_outcome_decode(&r, &outcome) == STATUS_OK) {
             const struct command_mutation mutation = collection__mutation_of(cell);
             collection__cache_note_write(&self->op->service->cache, &mutation, outcome.timestamp);
         }

@@ -13,6 +13,8 @@
 enum { POSITION_BITS = 10, REASON_BITS = 4, INDEX_BITS = 17 };
 static_assert(COLLECTION_WRITES_MAX <= 1 << POSITION_BITS, "a position fits in a code");
 
+enum { WRITE_WORK_MAX = 32 << 20 };
+
 // Stored by position: append only.
 static const struct {
     const char *name;
@@ -79,7 +81,15 @@ static bool check_conditions(struct collection_plan *plan, const struct collecti
         return reject(plan, write, "CONDITION_FAILED", "has another version", SLICE_EMPTY);
     }
     if (write->action != COLLECTION_UPDATE && write->if_field_count == 0) { return true; }
-    (void)collection__is_tired(plan->op, old->value.size * (1 + (size_t)write->if_field_count));
+    // Each field takes a pass over the text, and one write cannot yield.
+    const size_t work = (old->value.size + write->json.size) *
+                        (1 + (size_t)write->if_field_count + write->add_count);
+    if (work > WRITE_WORK_MAX) {
+        return reject(plan, write, "TOO_LONG",
+                      "is too large for so many conditions and additions; use fewer in one write",
+                      SLICE_EMPTY);
+    }
+    (void)collection__is_tired(plan->op, work);
     *out_object = json_scan_value(old->value);
     if (json_kind_of(*out_object) != JSON_KIND_OBJECT) {
         return reject(plan, write, "UNREADABLE_DOCUMENT",
@@ -126,7 +136,7 @@ static bool apply_update(struct collection_plan *plan, const struct collection_w
         st = json_add(&buffers[i % 2], *text, path, write->adds[i].json, &failure);
         *text = buf_slice(&buffers[i % 2]);
     }
-    (void)collection__is_tired(plan->op, text->size * (1 + (size_t)write->add_count));
+    (void)collection__is_tired(plan->op, text->size);
     *text = collection__copy(plan->op, *text);
     buf_deinit(&buffers[0]);
     buf_deinit(&buffers[1]);
@@ -385,10 +395,25 @@ static void buffer_writes(struct writing *self) {
 
 // --- Verdicts
 
+static size_t returned_size(const struct writing *self) {
+    const struct collection_writes *writes = writes_of(&self->plan);
+    size_t size = 0;
+    for (uint32_t i = 0; i < writes->count; i++) {
+        size += writes->items[i].returns_document ? self->results[i].value.size : 0;
+    }
+    return size;
+}
+
 static void on_accepted(struct collection_op *op) {
     struct writing *self = op->state;
-    self->is_accepted = true;
-    if (self->is_replaying) {
+    self->is_accepted = returned_size(self) <= COMMAND_READ_SIZE_MAX;
+    if (!self->is_accepted) {
+        self->plan.status = collection_reject(&self->plan.why, "", SLICE_EMPTY,
+                                              "the documents to return exceed 16 MiB in total; "
+                                              "set `returns_document` on fewer writes");
+        self->plan.limit = COMMAND_READ_SIZE_MAX;
+        collection__submit_refusal(op);
+    } else if (self->is_replaying) {
         finish_with_outcome(op);
     } else if (op->call->txn != NULL) {
         buffer_writes(self);

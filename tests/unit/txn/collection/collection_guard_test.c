@@ -1,0 +1,298 @@
+// SPDX-License-Identifier: Apache-2.0
+// Raw commits, including those that the clients of release 0.5 send.
+#include "tests/unit/txn/collection/collection_fixture.h"
+
+#define GUARDED "INDEXED_COLLECTION"
+#define SCHEMA(next, indexes, dropped)                                     \
+    SLICE_LITERAL("{\"format\":1,\"next\":" #next ",\"indexes\":[" indexes \
+                  "],\"dropped\":[" dropped "]}")
+#define EMAIL(ready)                                                                                     \
+    "{\"id\":1,\"name\":\"email\",\"fields\":[[\"email\",\"string\"]],\"unique\":true,\"ready\":" #ready \
+    "}"
+
+static int setup_indexed(void **state) {
+    (void)collection_setup(state);
+    create_index("email", "email", "string", true);
+    insert("ann", json("{'email':'a'}"));
+    return 0;
+}
+
+TEST_FIXTURE(setup_indexed, collection_teardown);
+
+static struct command_mutation put(struct slice key, struct slice value) {
+    return (struct command_mutation){COMMAND_PUT, key, .value = value};
+}
+
+static struct command_mutation delete_key(struct slice key) {
+    return (struct command_mutation){COMMAND_DELETE, .key = key};
+}
+
+static struct command_mutation delete_range(struct slice start, struct slice end) {
+    return (struct command_mutation){COMMAND_DELETE_RANGE, start, .value = end};
+}
+
+static struct command_mutation increment(struct slice key, int64_t max) {
+    struct codec_writer w = fleet_writer(fleet);
+    command_merge_encode(&w, &(struct command_merge){COMMAND_MERGE_COUNTER, .amount = 1,
+                                                     .has_max = true, .max = max});
+    uint8_t *value = keep(fleet->payload.size);
+    for (size_t i = 0; i < fleet->payload.size; i++) {
+        value[i] = fleet->payload.data[i];
+    }
+    return (struct command_mutation){COMMAND_MERGE, key,
+                                     .value = slice_make(value, fleet->payload.size)};
+}
+
+static struct request *run_all(const struct command_mutation *mutations, uint32_t count) {
+    return wait_for(start_commit(
+        1, 0, (struct command_commit){.mutation_count = count, .mutations = mutations}));
+}
+
+static struct hlc_ts now(void) {
+    assert_int_equal(fleet_put(fleet, 1, LOW, 1), STATUS_OK);
+    return stored(LOW).version;
+}
+
+// Commits as a transaction that has read the schema and one more key.
+static struct request *transact(struct hlc_ts snapshot, struct slice key,
+                                const struct command_mutation *mutations, uint32_t count) {
+    const struct command_span reads[] = {{.start = SCHEMA_KEY}, {.start = key}};
+    return wait_for(start_commit(2, 0,
+                                 (struct command_commit){.snapshot = snapshot,
+                                                         .read_count = 2,
+                                                         .reads = reads,
+                                                         .mutation_count = count,
+                                                         .mutations = mutations}));
+}
+
+static struct request *put_schema(struct slice text) {
+    const struct command_mutation mutation = put(SCHEMA_KEY, text);
+    return transact(now(), entry_key(1, NULL), &mutation, 1);
+}
+
+// --- Documents
+
+TEST(test_a_raw_put_or_delete_is_completed) {
+    struct command_mutation bob = put(doc_key("bob"), json("{'email':'b'}"));
+    bob.expiry = (struct command_expiry){COMMAND_EXPIRES_AFTER, .ttl_ms = 60000};
+    // This gateway has never seen the schema.
+    expect_end(wait_for(start_commit(
+                   3, 0, (struct command_commit){.mutation_count = 1, .mutations = &bob})),
+               STATUS_OK, "");
+    assert_int_not_equal(stored(bob.key).expires.v, 0);
+    assert_int_equal(stored(entry_key(1, "b")).expires.v, stored(bob.key).expires.v);
+    expect_end(run_mutation(put(doc_key("ann"), json("{'email':'c'}"))), STATUS_OK, "");
+    assert_string_equal(entries(), "1 \"b\" -> \"bob\"; 1 \"c\" -> \"ann\"");
+    expect_end(run_mutation(delete_key(bob.key)), STATUS_OK, "");
+    assert_string_equal(entries(), "1 \"c\" -> \"ann\"");
+}
+
+TEST(test_a_document_that_does_not_fit_is_refused) {
+    const struct request *request = run_mutation(put(doc_key("bob"), json("{'email':'a'}")));
+    expect_end(request, STATUS_INVALID_ARGUMENT, "DUPLICATE");
+    assert_string_equal(request->why.index, "email");
+    expect_end(run_mutation(put(doc_key("bob"), json("{'email':1}"))), STATUS_INVALID_ARGUMENT,
+               "WRONG_TYPE");
+    expect_end(run_mutation(put(doc_key("bob"), json("[]"))), STATUS_INVALID_ARGUMENT,
+               "WRONG_TYPE");
+    expect_end(run_mutation(increment(doc_key("bob"), 9)), STATUS_FAILED_PRECONDITION, GUARDED);
+    expect_end(run_mutation(put(KEY("\2c\0\2doc\0\xfe"), json("{}"))), STATUS_FAILED_PRECONDITION,
+               GUARDED);
+    assert_false(stored(doc_key("bob")).found);
+}
+
+TEST(test_one_commit_can_swap_unique_values) {
+    insert("bob", json("{'email':'b'}"));
+    const struct command_mutation swap[] = {put(doc_key("ann"), json("{'email':'b'}")),
+                                            put(doc_key("bob"), json("{'email':'a'}"))};
+    expect_end(run_all(swap, 2), STATUS_OK, "");
+    assert_string_equal(entries(), "1 \"a\" -> \"bob\"; 1 \"b\" -> \"ann\"");
+}
+
+TEST(test_a_failed_bound_keeps_its_position) {
+    const struct command_mutation both[] = {put(doc_key("bob"), json("{'email':'b'}")),
+                                            increment(KEY("count"), 0)};
+    const struct request *request = run_all(both, 2);
+    expect_end(request, STATUS_CONDITION_FAILED, "");
+    assert_int_equal(request->position, 1);
+}
+
+TEST(test_a_retry_gets_its_outcome_even_if_it_would_now_be_refused) {
+    const struct command_mutation bob = put(doc_key("bob"), json("{'email':'b'}"));
+    const struct command_commit commit = {.mutation_count = 1, .mutations = &bob};
+    const struct request *first = wait_for(start_commit(1, 7, commit));
+    expect_end(run_mutation(delete_key(bob.key)), STATUS_OK, "");
+    assert_int_equal(wait_for(start_commit(2, 7, commit))->timestamp.v, first->timestamp.v);
+    insert("cy", json("{'email':'b'}"));
+    const struct request *again = wait_for(start_commit(3, 7, commit));
+    expect_end(again, STATUS_OK, "");
+    assert_int_equal(again->timestamp.v, first->timestamp.v);
+    assert_false(stored(bob.key).found);
+}
+
+TEST(test_a_restore_without_a_run_is_guarded) {
+    const struct command_mutation bob = put(doc_key("bob"), json("{'email':'a'}"));
+    const struct command_commit commit = {.mutation_count = 1, .mutations = &bob, .restore.id = 5};
+    expect_end(wait_for(start_commit(1, 0, commit)), STATUS_INVALID_ARGUMENT, "DUPLICATE");
+}
+
+TEST(test_a_guarded_commit_can_be_withdrawn) {
+    const struct command_mutation ann = put(doc_key("ann"), json("{}"));
+    struct request *request =
+        start_commit(2, 0, (struct command_commit){.mutation_count = 1, .mutations = &ann});
+    collection_withdraw(node_core_collections(fleet->nodes[2].core), &request->raw);
+    assert_true(request->has_ended);
+    assert_int_not_equal(request->status, STATUS_OK);
+}
+
+// --- Entries and ranges
+
+TEST(test_an_entry_must_agree_with_its_document) {
+    const struct command_mutation refused[] = {put(entry_key(1, "b"), primary_of("ann")),
+                                               put(entry_key(1, "a"), primary_of("bob")),
+                                               put(entry_key(2, "a"), primary_of("ann")),
+                                               put(entry_key(1, NULL), doc_key("ann")),
+                                               delete_key(entry_key(1, "a")),
+                                               increment(entry_key(1, "z"), 9)};
+    for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
+        expect_end(run_mutation(refused[i]), STATUS_FAILED_PRECONDITION, GUARDED);
+    }
+    struct command_mutation correct = put(entry_key(1, "a"), primary_of("ann"));
+    correct.expiry = (struct command_expiry){COMMAND_EXPIRES_AFTER, .ttl_ms = 1};
+    expect_end(run_mutation(correct), STATUS_OK, "");
+    plant(put(entry_key(1, "stale"), primary_of("ann")));
+    expect_end(run_mutation(delete_key(entry_key(1, "stale"))), STATUS_OK, "");
+    assert_string_equal(entries(), "1 \"a\" -> \"ann\"");
+}
+
+TEST(test_a_range_delete_may_not_cut_a_collection) {
+    const struct command_mutation refused[] = {
+        delete_range(KEY("\2c\0\2doc\0"), KEY("\2c\0\2doc\0\xff")),
+        delete_range(KEY("\1"), KEY("\2c\0\2e")),
+        delete_range(entry_key(1, NULL), entry_key(2, NULL)), delete_range(SCHEMA_KEY, KEY("\3"))};
+    for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
+        expect_end(run_mutation(refused[i]), STATUS_FAILED_PRECONDITION, GUARDED);
+    }
+    expect_end(run_mutation(delete_range(entry_key(2, NULL), entry_key(9, NULL))), STATUS_OK, "");
+    expect_end(run_mutation(delete_range(ROOT, KEY("\2c\0\xff"))), STATUS_OK, "");
+    expect_end(run_mutation(put(doc_key("bob"), SLICE_LITERAL("free"))), STATUS_OK, "");
+    assert_string_equal(entries(), "");
+}
+
+// --- Schemas
+
+TEST(test_a_schema_changes_only_by_a_step_from_a_commit_that_read_it) {
+    const struct slice dropped = SCHEMA(2, "", "1");
+    expect_end(run_mutation(put(SCHEMA_KEY, dropped)), STATUS_FAILED_PRECONDITION, GUARDED);
+    expect_end(put_schema(SLICE_LITERAL("junk")), STATUS_FAILED_PRECONDITION, GUARDED);
+    expect_end(put_schema(SCHEMA(1, "", "")), STATUS_FAILED_PRECONDITION, GUARDED);
+    expect_end(run_mutation(delete_key(SCHEMA_KEY)), STATUS_FAILED_PRECONDITION, GUARDED);
+    expect_end(put_schema(dropped), STATUS_OK, "");
+    expect_end(run_mutation(delete_key(entry_key(1, "a"))), STATUS_OK, "");
+}
+
+TEST(test_a_collection_can_be_cleared_key_by_key) {
+    const struct command_mutation all[] = {delete_key(doc_key("ann")),
+                                           delete_key(entry_key(1, "a")), delete_key(SCHEMA_KEY)};
+    expect_end(run_all(all, 3), STATUS_OK, "");
+    assert_false(stored(SCHEMA_KEY).found);
+    assert_string_equal(entries(), "");
+}
+
+TEST_WITH(test_an_old_client_builds_an_index, collection_setup, collection_teardown) {
+    expect_end(run_mutation(put(doc_key("ann"), json("{'email':'a'}"))), STATUS_OK, "");
+    expect_end(run_mutation(put(entry_key(1, "x"), SLICE_LITERAL("x"))), STATUS_OK, "");
+    expect_end(put_schema(SCHEMA(2, EMAIL(false), "")), STATUS_FAILED_PRECONDITION, GUARDED);
+    expect_end(run_mutation(delete_key(entry_key(1, "x"))), STATUS_OK, "");
+    expect_end(put_schema(SCHEMA(2, EMAIL(true), "")), STATUS_FAILED_PRECONDITION, GUARDED);
+    expect_end(put_schema(SCHEMA(2, EMAIL(false), "")), STATUS_OK, "");
+
+    expect_end(run_mutation(put(doc_key("bob"), json("{'email':'b'}"))), STATUS_OK, "");
+    const struct command_mutation backfill[] = {put(entry_key(1, "a"), primary_of("ann")),
+                                                put(entry_key(1, NULL), doc_key("ann"))};
+    expect_end(transact(now(), entry_key(1, NULL), backfill, 2), STATUS_OK, "");
+    const struct command_mutation ready[] = {put(SCHEMA_KEY, SCHEMA(2, EMAIL(true), "")),
+                                             delete_key(entry_key(1, NULL))};
+    expect_end(transact(now(), entry_key(1, NULL), ready, 2), STATUS_OK, "");
+    assert_string_equal(entries(), "1 \"a\" -> \"ann\"; 1 \"b\" -> \"bob\"");
+}
+
+static struct request *insert_as_old_client(const char *name, const char *email) {
+    const struct command_condition conditions[] = {
+        {COMMAND_ABSENT, .key = doc_key(name)},
+        {COMMAND_ABSENT, .key = entry_key(1, email)},
+        {COMMAND_VALUE_EQUALS, SCHEMA_KEY, .value = stored(SCHEMA_KEY).value}};
+    const struct command_mutation puts[] = {
+        put(doc_key(name), printed("{\"email\":\"%s\"}", email)),
+        put(entry_key(1, email), primary_of(name))};
+    return wait_for(start_commit(1, 0,
+                                 (struct command_commit){.condition_count = 3,
+                                                         .conditions = conditions,
+                                                         .mutation_count = 2,
+                                                         .mutations = puts}));
+}
+
+TEST(test_an_old_client_inserts_with_conditions) {
+    warm_up(1);
+    const uint64_t before = commit_count();
+    expect_end(insert_as_old_client("bob", "b"), STATUS_OK, "");
+    assert_int_equal(commit_count(), before + 1);
+    const struct request *duplicate = insert_as_old_client("cy", "a");
+    expect_end(duplicate, STATUS_CONDITION_FAILED, "");
+    assert_int_equal(duplicate->position, 1);
+    assert_string_equal(entries(), "1 \"a\" -> \"ann\"; 1 \"b\" -> \"bob\"");
+}
+
+TEST(test_a_false_condition_comes_before_a_refusal) {
+    const struct command_condition conditions[] = {{COMMAND_EXISTS, .key = LOW},
+                                                   {COMMAND_EXISTS, .key = HIGH}};
+    const struct command_mutation bob = put(doc_key("bob"), json("{'email':1}"));
+    const struct request *request =
+        wait_for(start_commit(1, 0,
+                              (struct command_commit){.condition_count = 2,
+                                                      .conditions = conditions,
+                                                      .mutation_count = 1,
+                                                      .mutations = &bob}));
+    expect_end(request, STATUS_CONDITION_FAILED, "");
+    assert_int_equal(request->position, 1);
+}
+
+TEST(test_a_stale_transaction_is_aborted_instead_of_refused) {
+    const struct hlc_ts snapshot = now();
+    expect_end(run_mutation(put(doc_key("ann"), json("{'email':'c'}"))), STATUS_OK, "");
+    insert("bob", json("{'email':'a'}"));
+    const struct command_mutation change[] = {put(doc_key("ann"), json("{'email':'d'}")),
+                                              put(entry_key(1, "d"), primary_of("ann")),
+                                              delete_key(entry_key(1, "a"))};
+    expect_end(transact(snapshot, doc_key("ann"), change, 3), STATUS_ABORTED_RETRY, "");
+    assert_string_equal(entries(), "1 \"a\" -> \"bob\"; 1 \"c\" -> \"ann\"");
+}
+
+// --- Keys that only resemble a collection's
+
+TEST_WITH(test_lookalikes_pass_unchanged, collection_setup, collection_teardown) {
+    const struct command_mutation mutations[] = {put(SCHEMA_KEY, SLICE_LITERAL("v3")),
+                                                 put(doc_key("ann"), SLICE_LITERAL("text")),
+                                                 increment(doc_key("count"), 9),
+                                                 put(entry_key(1, "a"), SLICE_LITERAL("x")),
+                                                 delete_range(doc_key("a"), doc_key("b")),
+                                                 delete_key(SCHEMA_KEY),
+                                                 increment(SCHEMA_KEY, 9)};
+    for (size_t i = 0; i < sizeof(mutations) / sizeof(mutations[0]); i++) {
+        expect_end(run_mutation(mutations[i]), STATUS_OK, "");
+    }
+    expect_end(
+        run_write((struct collection_write){COLLECTION_PUT, doc_key("x"), .json = json("{}")}),
+        STATUS_NOT_SUPPORTED, "");
+}
+
+// Their schema keys cannot all be assumed within the limit on operations.
+TEST_WITH(test_a_full_commit_of_distinct_lookalikes_passes, collection_setup_whole,
+          collection_teardown) {
+    struct command_mutation *mutations = keep(COMMAND_OPS_MAX * sizeof(mutations[0]));
+    for (int i = 0; i < COMMAND_OPS_MAX; i++) {
+        mutations[i] = put(printed("%c%c%c\1\2%d%c\2doc%c\x14", 0, 0, 0, i, 0, 0), LOW);
+    }
+    expect_end(run_all(mutations, COMMAND_OPS_MAX), STATUS_OK, "");
+    assert_true(stored(mutations[COMMAND_OPS_MAX - 1].key).found);
+}
