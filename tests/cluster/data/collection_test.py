@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import json
 import os
+import random
 import tempfile
 import unittest
 
@@ -234,7 +235,7 @@ class CallsTest(OneNodeCase):
     def test_batch_items(self):
         def item(kind, **request):
             return {kind: {"keyspace": self.name, **request}, "accepts_parts": True}
-        metric = 'lightcone_rpc_requests_total{method="Data.DocWrite",code="OK"}'
+        metric = 'rpc_requests_total{method="Data.DocWrite",code="OK"}'
         stream, large, before = self.stream(), {"city": "Oslo", "text": "x" * (MIB - 100)}, series(self.node).get(metric, 0)
         tags = stream.send(*(item("doc_write", txn_id=generated_id(), writes=[insert(number, large)]) for number in range(5)),
                            item("doc_write", writes=[insert("anonymous", {})]), item("doc_write", txn_id=generated_id(), writes=[insert("a", "{")]))
@@ -271,14 +272,59 @@ class CallsTest(OneNodeCase):
 
     def test_a_transaction_conflicts_with_what_it_found(self):
         for request, rival in (({"doc_find": lookup("city", "Oslo")}, lambda: self.write(insert("ann", {"city": "Oslo"}))),
-                               ({"doc_write": {"writes": [insert("bob", {"email": "b"})]}}, lambda: self.write(insert("eve", {"email": "b"}))),
-                               ({"doc_write": {"writes": [insert("bob", {"n": 1})]}}, lambda: self.create_index("n", n="integer"))):
+                               ({"doc_write": {"writes": [insert("bob", {"email": "b"})]}}, lambda: self.write(insert("eve", {"email": "b"})))):
             txn = self.begin()
             txn.ask(**request)
             txn.put(b"other", b"")
             rival()
             self.assertEqual(self.error(txn.commit).status, "ABORTED_RETRY")
         self.check_indexes()
+
+    def test_a_commit_maintains_an_index_that_is_younger_than_its_transaction(self):
+        txn = self.begin()
+        txn.ask(doc_write={"writes": [insert("bob", {"n": 1})]})
+        self.create_index("n", n="integer")
+        txn.commit()
+        self.assertEqual(self.find("n", 1), ["bob"])
+
+    def test_a_large_write_in_a_nested_transaction_is_validated_to_its_end(self):
+        writes = [insert(number, {"text": "x" * 200000}) for number in range(8)]
+        for last, field in ((insert("a", "{"), "doc_write.writes[8].insert"), (insert("a", {}), "")):
+            requests = [{"begin": {"keyspace": self.name}}, {"doc_write": {"writes": [*writes, last]}}, {"commit": {}}]
+            responses = self.stream().ask({"transact": {"id": 1, "requests": requests}}).transact.responses
+            self.assertEqual((responses[1].error.field, self.call("DocFind", **lookup(count_only=True)).count), (field, 0 if field else 9))
+
+    def test_cancelled_streams_leave_the_indexes_right_and_leak_nothing(self):
+        def write():
+            key = rng.choice("abyz")
+            return rng.choice([replace(key, {"email": rng.choice("ab"), "text": "x" * rng.choice([1, 300000])}), update(key, add={"age": 1}),
+                               mutation(key, delete=True)])
+
+        def item(number):
+            requests = [{"begin": {"keyspace": self.name}}, {"doc_write": {"writes": [write(), write()]}}, {"doc_find": lookup("email")}, {"commit": {}}]
+            ids = {"keyspace": self.name, "txn_id": rng.choice([generated_id(), rng.randbytes(16)]), "settle": rng.random() < 0.2}
+            return rng.choice([{"transact": {"id": number + 1, "requests": requests}}, {"doc_write": {**ids, "writes": [write()]}},
+                               {"commit": {**ids, "mutations": [raw_put(row(rng.choice("az")), {"email": rng.choice("ab")})]}},
+                               {"doc_find": {"keyspace": self.name, **lookup("city")}}])
+        rng = random.Random(1)
+        for _ in range(25):
+            with contextlib.closing(BatchStream(self.stub)) as stream:
+                stream.reply(rng.choice(stream.send(*map(item, range(16)))))
+        wait(lambda: not any(used for name, used in series(self.node).items() if name.startswith("rpc_pool_used") and "calls" not in name))
+        self.check_indexes()
+
+    def test_strict_keyspaces_and_rate_limits(self):
+        self.name = next(NAMES)
+        self.create(self.name, splits=SPLITS, shards=len(SPLITS) + 1, strict=True)
+        self.create_index("email", unique=True, email="string")
+        txn = self.begin()
+        txn.ask(doc_write={"writes": [insert("ann", {"email": "a"})]})
+        txn.commit()
+        self.assertEqual([self.find("email", "a"), keys_of(self.begin().ask(doc_find=lookup("email")).doc_find)], [["ann"]] * 2)
+        cli("keyspace", "alter", self.name, "--max-ops", "1", address=self.node.rpc)
+        for request in (pb.DocWriteRequest(keyspace=self.name, writes=[replace(it, {}) for it in range(20)]), pb.DocFindRequest(keyspace=self.name, **lookup())):
+            method = getattr(self.stub, type(request).__name__.removesuffix("Request"))
+            wait(lambda: (error := method.future(request, timeout=DEADLINE).exception()) and detail(error).reason == "RATE_LIMITED")
 
 
 class RawTest(OneNodeCase):

@@ -15,7 +15,8 @@ class JavaTest(unittest.TestCase):
         cluster = self.enterContext(Cluster(1)).found().create("shop", shards=2, replicas=1)
         commands = re.search(r"(?s)\n## Java\n.*?```sh\n(.*?)```", (ROOT / "docs/examples/README.md").read_text())[1]
         done = subprocess.run(["bash", "-ec", commands], cwd=folder, capture_output=True, text=True, timeout=600, check=False,
-                              env={**os.environ, "NODES": cluster.addresses, "EXAMPLES": str(ROOT / "docs/examples")})
+                              env={**os.environ, "NODES": cluster.addresses, "EXAMPLES": str(ROOT / "docs/examples"),
+                                   "JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"})  # less CPU for short runs
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertEqual(done.stdout.splitlines(),
                          ["ann: written", "bob: DUPLICATE", "ann: written", 'ann: {"email":"ann@example.com","logins":1,"city":"Oslo"}'])
