@@ -72,6 +72,7 @@ THIRD_PARTY = [
     ("librdkafka/", ["api/tools/send/sink", "tests"]),
     ("zstd.h", ["api/toolkit/store"]),
     ("expat.h", ["api/toolkit/store"]),
+    ("sqlite3.h", ["api/tools/query", "tests/unit/api/tools"]),
     ("histedit.h", ["api/cli/shell"]),
     ("popt.h", ["api/daemon", "tests"]),
     ("cmocka.h", ["tests"]),

@@ -30,6 +30,7 @@ package(default_visibility = ["//visibility:public"])
     "protobuf_c": ["-lprotobuf-c"],
     "pthread": ["-pthread"],
     "rdkafka": ["-lrdkafka"],
+    "sqlite": ["-lsqlite3"],
     "unistring": ["-lunistring"],
     "uv": ["-luv"],
     "xxhash": ["-lxxhash"],
