@@ -18,6 +18,7 @@ lightcone_cc_library(
         "//api/cli/kv",
         "//api/cli/lock",
         "//api/cli/outbox",
+        "//api/cli/query",
         "//api/cli/recover",
         "//api/cli/shard",
         "//api/cli/shell",

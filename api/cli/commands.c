@@ -69,6 +69,7 @@ const struct command_noun commands_nouns[] = {
     {"whoami", "show your user name and grants"},
     {"op", "inspect and cancel cluster operations"},
     {"kv", "read, write, import and export keys"},
+    {"query", "run SQL queries over collections"},
     {"txn", "run and inspect transactions"},
     {"outbox", "manage and deliver outbox messages"},
     {"watch", "stream changes as they are committed"},

@@ -126,6 +126,7 @@ extern const struct command_table commands_table;
     X(kv_export)             \
     X(kv_checksum)           \
     X(kv_verify)             \
+    X(query)                 \
     X(txn_run)               \
     X(txn_list)              \
     X(txn_why)               \

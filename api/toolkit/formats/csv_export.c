@@ -151,6 +151,11 @@ static size_t write_key(struct buf *out, const struct rows_row *row) {
     return is_tuple ? TUPLE_KEY : (is_base64 ? BASE64_KEY : 0);
 }
 
+void csv_export_text(struct buf *out, struct slice text) {
+    if (text.size == 0) { text_add_string(out, "\"\""); }
+    write_text(out, text, false);
+}
+
 void csv_export_header(struct buf *out, char delimiter) {
     for (size_t i = 0; i < CSV_EXPORT_COUNT; i++) {
         if (i > 0) { text_add(out, slice_make(&delimiter, 1)); }

@@ -24,6 +24,9 @@ extern const char *const csv_export_names[CSV_EXPORT_COUNT];
 void csv_export_header(struct buf *out, char delimiter);
 void csv_export_row(struct buf *out, char delimiter, const struct rows_row *row);
 
+// Appends UTF-8 text as one cell. Empty text gets quotes, so that it differs from an empty cell.
+void csv_export_text(struct buf *out, struct slice text);
+
 // Decodes the cells of one record, as a reader of rows_internal.h does. INVALID_ARGUMENT.
 NODISCARD enum status csv_export_read(struct rows *rows, const struct slice cells[CSV_EXPORT_COUNT],
                                       struct rows_row *row, struct err *err);

@@ -66,3 +66,14 @@ lightcone_cc_test(
         "//api/tools/ledger:files",
     ],
 )
+
+lightcone_cc_test(
+    name = "query_test",
+    srcs = ["query_test.c"],
+    deps = [
+        "//api/toolkit/base",
+        "//api/tools/query",
+        "//dataplane/base",
+        "//deploy/bazel/sys:sqlite",
+    ],
+)

@@ -1,0 +1,20 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "query",
+    srcs = glob(["*.c"]),
+    hdrs = glob(["*.h"]),
+    visibility = ["//api/tools:users"],
+    deps = [
+        "//api/client",
+        "//api/toolkit/base",
+        "//api/toolkit/formats",
+        "//dataplane/base",
+        "//dataplane/codec:json",
+        "//deploy/bazel/sys:m",
+        "//deploy/bazel/sys:pthread",
+        "//deploy/bazel/sys:sqlite",
+        "//txn/collection:format",
+    ],
+)
