@@ -1,25 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
-// Inserts or looks up documents with two indexes, through a collection or through pg. Prints the calls per second.
+// Uses documents with two indexes, through a collection or through pg. Prints the calls per second, and fails on a wrong result.
 //
-// usage: node collection_load.mjs URL insert FIRST END | URL lookup DOCUMENTS CALLS
+// usage: node collection_load.mjs URL insert FIRST END | URL lookup|page|update DOCUMENTS SECONDS
 import { createHash } from 'node:crypto';
 
 const [url, operation] = process.argv.slice(2);
-const [low, high] = process.argv.slice(4).map(Number);
+const [first, second] = process.argv.slice(4).map(Number);
 const OUTSTANDING = 64;
 const POOL_SIZE = 16;
+const PAGE = 100;
+const CITIES = 100;
+const CITY_SIZE = 1000;
 
-// Keys and emails are spread like random UUIDs.
+// Keys and emails are spread like random UUIDs, so a city's documents are scattered in key order.
 const hash = (text) => createHash('md5').update(text).digest('hex');
 const keyOf = (number) => hash(`key ${number}`).replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 const emailOf = (number) => `${hash(`email ${number}`).slice(0, 16)}@example.com`;
+// Each city gets 1,000 documents, and the cities take turns, so that PostgreSQL's heap does not keep one together either.
+const cityOf = (number) => `city ${Math.floor(number / (CITIES * CITY_SIZE))} ${number % CITIES}`;
+const randomBelow = (end) => Math.floor(Math.random() * end);
 
 async function openLightcone() {
   const db = await (await import('lightcone-db')).connect(url);
   const users = db.collection('users');
   await users.createIndex('email', { email: 'string' }, { unique: true });
   await users.createIndex('city', { city: 'string', age: 'integer' });
-  return { put: (key, user) => users.put(key, user), find: async (email) => (await users.find('email', [email]))[0].value, close: () => db.close() };
+  return {
+    insert: (key, user) => users.insert(key, user),
+    update: (key, patch) => users.update(key, patch),
+    find: async (email) => (await users.find('email', [email]))[0].value,
+    page: async (city, age) => (await users.find('city', [city], { start: age, limit: PAGE })).map((found) => found.value),
+    close: () => db.close(),
+  };
 }
 
 async function openPostgres() {
@@ -27,35 +39,56 @@ async function openPostgres() {
   await pool.query(`create table if not exists users (key text primary key, doc jsonb);
     create unique index if not exists email on users ((doc->>'email'));
     create index if not exists city on users ((doc->>'city'), ((doc->>'age')::bigint))`);
+  const query = async (name, text, ...values) => (await pool.query({ name, text, values })).rows;
   return {
-    put: (key, user) => pool.query({ name: 'put', text: 'insert into users values ($1, $2)', values: [key, user] }),
-    find: async (email) => (await pool.query({ name: 'find', text: "select * from users where doc->>'email' = $1", values: [email] })).rows[0].doc,
+    insert: (key, user) => query('insert', 'insert into users values ($1, $2)', key, user),
+    update: async (key, patch) => (await query('update', 'update users set doc = doc || $2 where key = $1 returning doc', key, patch))[0].doc,
+    find: async (email) => (await query('find', "select * from users where doc->>'email' = $1", email))[0].doc,
+    page: async (city, age) => (await query('page', `select * from users where doc->>'city' = $1 and (doc->>'age')::bigint >= $2
+      order by (doc->>'age')::bigint limit ${PAGE}`, city, age)).map((row) => row.doc),
     close: () => pool.end(),
   };
 }
 
 const store = await (url.startsWith('lightcone:') ? openLightcone() : openPostgres());
 
-const insert = (number) => store.put(keyOf(number), { number, email: emailOf(number), name: 'Ann Example', city: `city ${number % 997}`, age: number % 89 });
+const check = (isRight, number) => {
+  if (!isRight) throw new Error(`wrong result of ${operation} for document ${number}`);
+};
 
-async function lookUp() {
-  const number = Math.floor(Math.random() * low);
-  if ((await store.find(emailOf(number))).number !== number) throw new Error(`wrong result for document ${number}`);
-}
+const calls = {
+  insert: (number) => store.insert(keyOf(number), { number, email: emailOf(number), name: 'Ann Example', city: cityOf(number), age: number % 89 }),
+  async lookup() {
+    const number = randomBelow(first);
+    check((await store.find(emailOf(number))).number === number, number);
+  },
+  async page() {
+    const [number, age] = [randomBelow(first), first < CITIES * CITY_SIZE ? 0 : randomBelow(70)];
+    const users = await store.page(cityOf(number), age);
+    check(users.length === PAGE && users.every((user, at) => user.city === cityOf(number) && user.age >= (users[at - 1]?.age ?? age)), number);
+  },
+  // No index has this field. Both sides return the new document.
+  async update(serial) {
+    const [number, name] = [randomBelow(first), `Ann ${serial}`];
+    const user = await store.update(keyOf(number), { name });
+    check(user.number === number && user.name === name, number);
+  },
+};
 
-async function run(call, first, end) {
-  const [began, cpu] = [performance.now(), process.cpuUsage()];
-  let next = first;
+let next = operation === 'insert' ? first : 0;
+
+async function run(end, seconds) {
+  const [began, cpu, start] = [performance.now(), process.cpuUsage(), next];
   await Promise.all(Array.from({ length: OUTSTANDING }, async () => {
-    while (next < end) await call(next++);
+    while (next < end && performance.now() < began + 1000 * seconds) await calls[operation](next++);
   }));
   const { user, system } = process.cpuUsage(cpu);
-  return { ops_s: (1000 * (end - first)) / (performance.now() - began), client_cpu_us_per_op: (user + system) / (end - first) };
+  return { ops_s: (1000 * (next - start)) / (performance.now() - began), client_cpu_us_per_op: (user + system) / (next - start) };
 }
 
-// The first tenth warms up the compiler.
-const [call, first] = operation === 'insert' ? [insert, low] : [lookUp, 0];
-const warm = first + Math.floor((high - first) / 10);
-await run(call, first, warm);
-console.log(JSON.stringify(await run(call, warm, high)));
+// The first run warms up the compiler.
+const isInsert = operation === 'insert';
+await (isInsert ? run(first + Math.floor((second - first) / 10), Infinity) : run(Infinity, second / 4));
+const result = await (isInsert ? run(second, Infinity) : run(Infinity, second));
+console.log(JSON.stringify({ ...result, calls: next - (isInsert ? first : 0) }));
 await store.close();
