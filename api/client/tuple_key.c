@@ -8,8 +8,8 @@
 static void add(struct lc_tuple *self, struct tuple_item item) {
     if (self->status != STATUS_OK) { return; }
     struct buf encoded;
-    // The writer reserves room to escape every byte.
-    buf_init(&encoded, (size_t)3 * LC_TUPLE_SIZE_MAX);
+    // The writer may reserve a little more than it needs.
+    buf_init(&encoded, (size_t)2 * LC_TUPLE_SIZE_MAX);
     self->status = tuple_write(&(struct tuple_writer){.out = &encoded}, item);
     if (self->status == STATUS_OK && encoded.size > LC_TUPLE_SIZE_MAX - self->size) {
         self->status = STATUS_RESOURCE_EXHAUSTED;
@@ -55,16 +55,9 @@ static enum status element_of(const struct tuple_item *item, struct lc_element *
         if (bytes.size > 0) { memcpy(out->data, bytes.data, bytes.size); }
         return STATUS_OK;
     }
-    uint64_t magnitude = 0;
-    if (item->type != TUPLE_INTEGER || bytes.size > sizeof(magnitude)) {
-        return STATUS_NOT_SUPPORTED;
-    }
-    for (size_t i = 0; i < bytes.size; i++) {
-        magnitude = magnitude << 8 | bytes.data[i];
-    }
-    if (magnitude > (uint64_t)INT64_MAX + item->negative) { return STATUS_NOT_SUPPORTED; }
-    *out = (struct lc_element){LC_ELEMENT_INTEGER,
-                               .integer = (int64_t)(item->negative ? 0 - magnitude : magnitude)};
+    int64_t integer = 0;
+    if (!tuple_item_to_int64(*item, &integer)) { return STATUS_NOT_SUPPORTED; }
+    *out = (struct lc_element){LC_ELEMENT_INTEGER, .integer = integer};
     return STATUS_OK;
 }
 

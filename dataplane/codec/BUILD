@@ -19,8 +19,12 @@ lightcone_cc_library(
 
 lightcone_cc_library(
     name = "json",
-    srcs = glob(["json_*.c"]),
-    hdrs = glob(["json_*.h"]),
+    srcs = glob(["json_*.c"]) + ["json_internal.h"],
+    hdrs = [
+        "json_edit.h",
+        "json_number.h",
+        "json_scan.h",
+    ],
     visibility = ["//visibility:public"],
     deps = ["//dataplane/base"],
 )

@@ -4,6 +4,7 @@
 #include "dataplane/codec/json_edit.h"
 
 #include "dataplane/base/array.h"
+#include "dataplane/codec/json_internal.h"
 #include "dataplane/codec/json_number.h"
 
 #include <inttypes.h>
@@ -28,6 +29,7 @@ struct output {
     struct buf *buf;
     size_t start;
     enum status status;
+    struct json_outline target, patch;
 };
 
 static void emit(struct output *self, struct slice text) {
@@ -39,6 +41,8 @@ static void emit_between(struct output *self, const uint8_t *from, const uint8_t
 }
 
 static enum status output_finish(struct output *self) {
+    mem_free(self->target.spans);
+    mem_free(self->patch.spans);
     if (self->status != STATUS_OK) { self->buf->size = self->start; }
     return self->status;
 }
@@ -62,11 +66,11 @@ static int by_name_then_position(const void *a, const void *b) {
     return order != 0 ? order : by_position(a, b);
 }
 
-static struct members members_of(struct slice object) {
+static struct members members_of(const struct json_outline *outline, struct slice object) {
     struct member *items = NULL;
     size_t count = 0;
     size_t capacity = 0;
-    for (struct member it = {0}; json_next_member(&object, &it.name, &it.value);) {
+    for (struct member it = {0}; json__next_member(outline, &object, &it.name, &it.value);) {
         ARRAY_RESERVE(items, count, capacity, 8);
         items[count++] = it;
     }
@@ -92,13 +96,14 @@ static const uint8_t *merge_existing(struct output *out, struct slice target,
                                      struct members changes, uint32_t depth) {
     struct slice name;
     struct slice value;
-    for (struct slice rest = target; json_next_member(&rest, &name, &value);) {
+    for (struct slice rest = target; json__next_member(&out->target, &rest, &name, &value);) {
         struct member *change = members_find(changes, name);
         if (change != NULL) { change->in_target = value.data; }
     }
     const uint8_t *from = target.data + 1;
     bool is_first = true;
-    for (struct slice rest = target; json_next_member(&rest, &name, &value); from = end_of(value)) {
+    for (struct slice rest = target; json__next_member(&out->target, &rest, &name, &value);
+         from = end_of(value)) {
         const struct member *change = members_find(changes, name);
         if (change != NULL &&
             (change->in_target != value.data || json_kind_of(change->value) == JSON_KIND_NULL)) {
@@ -121,7 +126,7 @@ static void merge(struct output *out, struct slice target, struct slice patch, u
     if (depth == JSON_EDIT_DEPTH_MAX) { out->status = STATUS_INVALID_ARGUMENT; }
     if (out->status != STATUS_OK) { return; }
     if (json_kind_of(target) != JSON_KIND_OBJECT) { target = SLICE_LITERAL("{}"); }
-    const struct members changes = members_of(patch);
+    const struct members changes = members_of(&out->patch, patch);
     emit(out, SLICE_LITERAL("{"));
     const size_t empty_size = out->buf->size;
     const uint8_t *tail = merge_existing(out, target, changes, depth);
@@ -143,7 +148,10 @@ static void merge(struct output *out, struct slice target, struct slice patch, u
 }
 
 enum status json_merge_patch(struct buf *out, struct slice target, struct slice patch) {
-    struct output output = {.buf = out, .start = out->size};
+    struct output output = {.buf = out,
+                            .start = out->size,
+                            .target = json__outline(target),
+                            .patch = json__outline(patch)};
     merge(&output, target, patch, 0);
     return output_finish(&output);
 }
@@ -196,14 +204,15 @@ static struct slice name_at(struct slice path, size_t at) {
 }
 
 // Returns false if the path runs into something that cannot have members.
-static bool locate(struct slice target, struct slice path, struct place *out) {
+static bool locate(const struct json_outline *outline, struct slice target, struct slice path,
+                   struct place *out) {
     *out = (struct place){.old = target};
     while (out->name_at <= path.size && json_kind_of(out->old) == JSON_KIND_OBJECT) {
         const struct slice wanted = name_at(path, out->name_at);
         struct slice found = SLICE_EMPTY;
         struct slice name;
         struct slice value = slice_make(out->old.data, 1);
-        for (struct slice rest = out->old; json_next_member(&rest, &name, &value);) {
+        for (struct slice rest = out->old; json__next_member(outline, &rest, &name, &value);) {
             if (json_content_is(name, wanted)) { found = value; }
         }
         if (found.size == 0) {
@@ -242,8 +251,12 @@ enum status json_add(struct buf *out, struct slice target, struct slice path, st
     for (size_t i = 0; i < path.size; i++) {
         levels += path.data[i] == '.';
     }
+    // A single name needs only one pass.
+    const struct json_outline outline = json__outline(levels > 1 ? target : SLICE_EMPTY);
     struct place place;
-    if (levels > JSON_EDIT_DEPTH_MAX || !locate(target, path, &place)) {
+    const bool is_found = levels <= JSON_EDIT_DEPTH_MAX && locate(&outline, target, path, &place);
+    mem_free(outline.spans);
+    if (!is_found) {
         *out_failure = levels > JSON_EDIT_DEPTH_MAX ? JSON_ADD_TOO_DEEP : JSON_ADD_NOT_OBJECT;
         return STATUS_INVALID_ARGUMENT;
     }
@@ -261,40 +274,53 @@ enum status json_add(struct buf *out, struct slice target, struct slice path, st
 
 // --- Comparing
 
-static bool same(struct slice a, struct slice b, uint32_t depth);
+struct outlines {
+    struct json_outline a, b;
+};
 
-static bool same_elements(struct slice a, struct slice b, uint32_t depth) {
+static bool same(const struct outlines *of, struct slice a, struct slice b, uint32_t depth);
+
+static bool same_elements(const struct outlines *of, struct slice a, struct slice b,
+                          uint32_t depth) {
     struct slice left;
     struct slice right;
-    while (json_next_element(&a, &left)) {
-        if (!json_next_element(&b, &right) || !same(left, right, depth)) { return false; }
+    while (json__next_element(&of->a, &a, &left)) {
+        if (!json__next_element(&of->b, &b, &right) || !same(of, left, right, depth)) {
+            return false;
+        }
     }
-    return !json_next_element(&b, &right);
+    return !json__next_element(&of->b, &b, &right);
 }
 
-static bool same_members(struct slice a, struct slice b, uint32_t depth) {
-    const struct members left = members_of(a);
-    const struct members right = members_of(b);
+static bool same_members(const struct outlines *of, struct slice a, struct slice b,
+                         uint32_t depth) {
+    const struct members left = members_of(&of->a, a);
+    const struct members right = members_of(&of->b, b);
     bool is_same = left.count == right.count;
     for (size_t i = 0; is_same && i < left.count; i++) {
         is_same = by_name(&left.items[i], &right.items[i]) == 0 &&
-                  same(left.items[i].value, right.items[i].value, depth);
+                  same(of, left.items[i].value, right.items[i].value, depth);
     }
     mem_free(left.items);
     mem_free(right.items);
     return is_same;
 }
 
-static bool same(struct slice a, struct slice b, uint32_t depth) {
+static bool same(const struct outlines *of, struct slice a, struct slice b, uint32_t depth) {
     if (slice_equal(a, b)) { return true; }
     const enum json_kind kind = json_kind_of(a);
     if (kind != json_kind_of(b)) { return false; }
     if (kind == JSON_KIND_NUMBER) { return json_number_equal(a, b); }
     if (kind == JSON_KIND_STRING) { return json_content_compare(a, b) == 0; }
     if (depth == JSON_EDIT_DEPTH_MAX) { return false; }
-    return kind == JSON_KIND_ARRAY ? same_elements(a, b, depth + 1) : same_members(a, b, depth + 1);
+    return kind == JSON_KIND_ARRAY ? same_elements(of, a, b, depth + 1)
+                                   : same_members(of, a, b, depth + 1);
 }
 
 bool json_same_value(struct slice actual, struct slice expected) {
-    return same(actual.size > 0 ? actual : SLICE_LITERAL("null"), expected, 0);
+    const struct outlines of = {json__outline(actual), json__outline(expected)};
+    const bool is_same = same(&of, actual.size > 0 ? actual : SLICE_LITERAL("null"), expected, 0);
+    mem_free(of.a.spans);
+    mem_free(of.b.spans);
+    return is_same;
 }

@@ -6,6 +6,7 @@
 
 #include "dataplane/base/mem.h"
 #include "dataplane/base/utf8.h"
+#include "dataplane/codec/json_internal.h"
 
 #include <string.h>
 
@@ -51,31 +52,6 @@ static const uint8_t *fail(struct parser *self, const uint8_t *at, enum json_cau
     return NULL;
 }
 
-static inline const uint8_t *skip_blanks(const uint8_t *at, const uint8_t *end) {
-    while (at < end && *at <= ' ' && json_is_blank(*at)) {
-        at++;
-    }
-    return at;
-}
-
-// Stops at a quote, a backslash, a control character or a byte outside ASCII.
-static inline const uint8_t *skip_plain(const uint8_t *at, const uint8_t *end) {
-#if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
-    for (uint64_t found[2]; (size_t)(end - at) >= sizeof(found); at += sizeof(found)) {
-        int8_t __attribute__((vector_size(sizeof(found)))) bytes;
-        memcpy(&bytes, at, sizeof(bytes));
-        bytes = (bytes == '"') | (bytes == '\\') | (bytes < ' ');
-        memcpy(found, &bytes, sizeof(found));
-        if (found[0] != 0) { return at + __builtin_ctzll(found[0]) / 8; }
-        if (found[1] != 0) { return at + 8 + __builtin_ctzll(found[1]) / 8; }
-    }
-#endif
-    while (at < end && *at != '"' && *at != '\\' && *at >= ' ' && *at < 0x80) {
-        at++;
-    }
-    return at;
-}
-
 static inline bool is_digit(uint8_t c) {
     return c >= '0' && c <= '9';
 }
@@ -111,7 +87,7 @@ static const uint8_t *scan_non_ascii(struct parser *self, const uint8_t *at) {
 static inline const uint8_t *scan_string(struct parser *self, const uint8_t *at,
                                          bool *out_has_escape) {
     for (at++; at != NULL;) {
-        at = skip_plain(at, self->end);
+        at = json__skip_plain(at, self->end, true);
         if (at == self->end || *at < ' ') { return fail(self, at, JSON_CAUSE_CONTROL); }
         if (*at == '"') { return at + 1; }
         *out_has_escape |= *at == '\\';
@@ -226,9 +202,9 @@ static inline const uint8_t *scan_name(struct parser *self, const uint8_t *name)
     bool has_escape = false;
     const uint8_t *const name_end = scan_string(self, name, &has_escape);
     if (name_end == NULL) { return NULL; }
-    const uint8_t *at = skip_blanks(name_end, self->end);
+    const uint8_t *at = json__skip_blanks(name_end, self->end);
     if (at == self->end || *at != ':') { return fail(self, at, JSON_CAUSE_COLON); }
-    at = skip_blanks(at + 1, self->end);
+    at = json__skip_blanks(at + 1, self->end);
     if (self->depth == self->matched + 1 && at < self->end) {
         member_begins(self, slice_make(name, (size_t)(name_end - name)), has_escape, at);
     }
@@ -258,7 +234,7 @@ static inline const uint8_t *descend(struct parser *self, const uint8_t *at) {
         if (self->scan->depth_max != 0 && self->depth == self->scan->depth_max) {
             return fail(self, at, JSON_CAUSE_TOO_DEEP);
         }
-        at = skip_blanks(at + 1, self->end);
+        at = json__skip_blanks(at + 1, self->end);
         if (at < self->end && *at == (is_object ? '}' : ']')) { return at + 1; }
         push(self, is_object);
         if (is_object) { at = scan_name(self, at); }
@@ -272,9 +248,9 @@ static inline const uint8_t *ascend(struct parser *self, const uint8_t *at) {
         if (self->matched == self->depth) { member_ends(self, at); }
         const size_t top = self->depth - 1;
         const bool is_object = (self->is_object[top / 8] >> (top % 8) & 1) != 0;
-        at = skip_blanks(at, self->end);
+        at = json__skip_blanks(at, self->end);
         if (at < self->end && *at == ',') {
-            at = skip_blanks(at + 1, self->end);
+            at = json__skip_blanks(at + 1, self->end);
             return is_object ? scan_name(self, at) : at;
         }
         if (at == self->end || *at != (is_object ? '}' : ']')) {
@@ -292,15 +268,15 @@ enum status json_scan(struct json_scan *self, struct slice text) {
         self->lookups[i] = (struct json_lookup){.path = self->lookups[i].path};
         lookup_aim(&self->lookups[i], 0);
     }
-    const uint8_t *const start = skip_blanks(text.data, parser.end);
+    const uint8_t *const start = json__skip_blanks(text.data, parser.end);
     const uint8_t *at = start;
     do {
         at = descend(&parser, at);
         if (at != NULL) { at = ascend(&parser, at); }
     } while (at != NULL && parser.depth > 0);
     if (parser.is_object != parser.inline_bits) { mem_free(parser.is_object); }
-    if (at != NULL && !self->is_prefix && skip_blanks(at, parser.end) != parser.end) {
-        at = fail(&parser, skip_blanks(at, parser.end), JSON_CAUSE_TRAILING);
+    if (at != NULL && !self->is_prefix && json__skip_blanks(at, parser.end) != parser.end) {
+        at = fail(&parser, json__skip_blanks(at, parser.end), JSON_CAUSE_TRAILING);
     }
     if (at == NULL) {
         self->offset = (size_t)(parser.failed_at - text.data);
@@ -354,7 +330,7 @@ struct slice json_find(struct slice value, struct slice path) {
 bool json_next_element(struct slice *rest, struct slice *out_value) {
     if (rest->size == 0) { return false; }
     const uint8_t *const end = rest->data + rest->size;
-    const uint8_t *const mark = skip_blanks(rest->data, end);
+    const uint8_t *const mark = json__skip_blanks(rest->data, end);
     struct json_scan scan = {.is_prefix = true};
     if (mark == end || *mark == ']' || *mark == '}' ||
         json_scan(&scan, slice_make(mark + 1, (size_t)(end - mark - 1))) != STATUS_OK) {

@@ -3,6 +3,7 @@
 // give it, so that it compares unequal to all Unicode text.
 #include "dataplane/base/hex.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/codec/json_internal.h"
 #include "dataplane/codec/json_scan.h"
 
 #include <string.h>
@@ -117,11 +118,8 @@ enum status json_quote(struct buf *out, struct slice text) {
     const size_t before = out->size;
     enum status st = buf_append(out, SLICE_LITERAL("\""));
     while (st == STATUS_OK && text.size > 0) {
-        size_t plain = 0;
-        while (plain < text.size && text.data[plain] >= ' ' && text.data[plain] != '"' &&
-               text.data[plain] != '\\') {
-            plain++;
-        }
+        const size_t plain =
+            (size_t)(json__skip_plain(text.data, text.data + text.size, false) - text.data);
         st = plain > 0 ? buf_append(out, slice_make(text.data, plain))
                        : quote_byte(out, text.data[0]);
         text = without_first(text, max_u64(plain, 1));
