@@ -9,6 +9,7 @@ lightcone_cc_library(
     deps = [
         "//api/proto:errors",
         "//dataplane/base",
+        "//dataplane/codec:json",
         "//dataplane/codec:tuple",
         "//dataplane/hlc",
         "//deploy/bazel/sys:jansson",

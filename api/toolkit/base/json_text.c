@@ -1,116 +1,47 @@
 // SPDX-License-Identifier: Apache-2.0
-// Jansson validates and converts all that is not plain. Plain strings bypass it, for speed.
 #include "api/toolkit/base/json_text.h"
 
 #include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/text.h"
-
-#include <string.h>
-
-enum { FLAGS = JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL };
-
-// Returns the place of the first quote, backslash or control character from `at` on.
-static size_t pass_plain(struct slice text, size_t at) {
-    for (uint64_t found[2]; at + sizeof(found) <= text.size; at += sizeof(found)) {
-        uint8_t __attribute__((vector_size(sizeof(found)))) bytes;
-        memcpy(&bytes, text.data + at, sizeof(bytes));
-        const int8_t __attribute__((vector_size(sizeof(found)))) special =
-            (bytes == '"') | (bytes == '\\') | (bytes < ' ');
-        memcpy(found, &special, sizeof(found));
-        if ((found[0] | found[1]) != 0) { break; }
-    }
-    while (at < text.size && text.data[at] != '"' && text.data[at] != '\\' &&
-           text.data[at] >= ' ') {
-        at++;
-    }
-    return at;
-}
-
-static size_t scalar_span(struct slice text) {
-    for (size_t at = 1; at < text.size; at++) {
-        if (strchr(" \t\r\n,]}", text.data[at]) != NULL) { return at; }
-    }
-    return 0;
-}
+#include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/utf8.h"
+#include "dataplane/codec/json_scan.h"
 
 size_t json_text_span(struct slice text) {
-    if (text.size == 0 || strchr("\"{[", text.data[0]) == NULL) { return scalar_span(text); }
-    size_t depth = 0;
-    uint8_t before = ',';
-    for (size_t at = 0; at < text.size; at++) {
-        const uint8_t c = text.data[at];
-        if (c == '"') {
-            at = pass_plain(text, at + 1);
-            while (at < text.size && text.data[at] == '\\') {
-                at = pass_plain(text, at + 2);
-            }
-            if (at >= text.size) { return 0; }
-            if (text.data[at] != '"') { return at + 1; }
-        } else if (c == '{' || c == '[') {
-            if (strchr(",:[", before) == NULL) { return at + 1; }
-            depth++;
-        } else if (c == '}' || c == ']') {
-            depth--;
-        }
-        if (depth == 0) { return at + 1; }
-        if (!json_text_is_blank(c)) { before = c; }
+    struct json_scan scan = {.is_prefix = true};
+    if (json_scan(&scan, text) == STATUS_OK) {
+        const size_t size = (size_t)(scan.value.data - text.data) + scan.value.size;
+        const bool may_go_on = size == text.size && json_kind_of(scan.value) == JSON_KIND_NUMBER;
+        return may_go_on ? 0 : size;
     }
-    return 0;
+    if (scan.cause == JSON_CAUSE_TRUNCATED) { return 0; }
+    const struct slice rest = slice_make(text.data + scan.offset, text.size - scan.offset);
+    return scan.offset + max_u64(utf8_character(rest), 1);
 }
 
-// Jansson rejects \u0000 in a field name, although it is valid. Parses a copy with \u0001 instead.
-static json_t *load_without_nul(struct slice text, json_error_t *error) {
-    const struct slice nul = SLICE_LITERAL("\\u0000");
-    struct buf copy;
-    buf_init(&copy, TEXT_BUF_MAX);
-    text_add(&copy, text);
-    for (size_t at = 0; at + nul.size <= copy.size; at++) {
-        if (memcmp(copy.data + at, nul.data, nul.size) == 0) { copy.data[at + nul.size - 1] = '1'; }
+// Counts characters from the start of the line, from 1.
+static size_t column_of(struct slice text, size_t offset) {
+    size_t column = 1;
+    for (; offset > 0 && text.data[offset - 1] != '\n'; offset--) {
+        column += (text.data[offset - 1] & 0xc0) != 0x80;
     }
-    json_t *value = json_loadb((const char *)copy.data, copy.size, FLAGS, error);
-    buf_deinit(&copy);
-    return value;
+    return column;
 }
 
 enum status json_text_check(struct slice text, struct err *err) {
-    json_error_t error;
-    json_t *value = json_loadb((const char *)text.data, text.size, FLAGS, &error);
-    if (value == NULL && json_error_code(&error) == json_error_null_byte_in_key) {
-        value = load_without_nul(text, &error);
-    }
-    if (value == NULL) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "invalid JSON: %s (column %d)", error.text,
-                       error.column);
-    }
-    json_decref(value);
-    return STATUS_OK;
-}
-
-static bool unquote_plain(struct buf *out, struct slice string) {
-    for (size_t at = 1; at < string.size;) {
-        const size_t end = pass_plain(string, at);
-        text_add(out, slice_make(string.data + at, end - at));
-        if (end + 1 >= string.size) {
-            return end < string.size && string.data[end] == '"' && utf8_is_valid(string);
-        }
-        const uint8_t next = string.data[end + 1];
-        if (string.data[end] != '\\' || (next != '"' && next != '\\' && next != 'n')) { break; }
-        text_add(out, next == 'n' ? SLICE_LITERAL("\n") : slice_make(&next, 1));
-        at = end + 2;
-    }
-    return false;
+    struct json_scan scan = {0};
+    if (json_scan(&scan, text) == STATUS_OK) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "invalid JSON: %s (column %zu)",
+                   json_cause_text(scan.cause), column_of(text, scan.offset));
 }
 
 bool json_text_unquote(struct buf *out, struct slice string) {
-    const size_t before = out->size;
-    if (string.size == 0 || string.data[0] != '"') { return false; }
-    if (unquote_plain(out, string)) { return true; }
-    out->size = before;
-    json_t *value = json_loadb((const char *)string.data, string.size, FLAGS, NULL);
-    if (value == NULL) { return false; }
-    text_add(out, slice_make(json_string_value(value), json_string_length(value)));
-    json_decref(value);
-    return true;
+    string = json_scan_value(string);
+    if (json_kind_of(string) != JSON_KIND_STRING) { return false; }
+    const enum status st = json_unquote(out, string);
+    if (st == STATUS_RESOURCE_EXHAUSTED) { FATAL("out of memory"); }
+    return st == STATUS_OK;
 }
 
 static int add_dumped(const char *text, size_t size, void *ctx) {
@@ -119,15 +50,7 @@ static int add_dumped(const char *text, size_t size, void *ctx) {
 }
 
 void json_text_quote(struct buf *out, struct slice text) {
-    if (pass_plain(text, 0) == text.size) {
-        text_add_string(out, "\"");
-        text_add(out, text);
-        text_add_string(out, "\"");
-        return;
-    }
-    json_t *value = json_stringn((const char *)text.data, text.size);
-    (void)json_text_dump(out, value, JSON_ENCODE_ANY);
-    json_decref(value);
+    if (json_quote(out, text) != STATUS_OK) { FATAL("out of memory"); }
 }
 
 bool json_text_dump(struct buf *out, const json_t *value, size_t flags) {

@@ -16,7 +16,7 @@ static inline bool json_text_is_blank(int c) {
 }
 
 // Returns the size of the value that the text begins with; 0 when the text ends before it does.
-// Checks nothing, but ends early where a line has lost its end.
+// An invalid value ends with its first offending character.
 size_t json_text_span(struct slice text);
 // INVALID_ARGUMENT, with the reason, unless the text is one JSON value.
 NODISCARD enum status json_text_check(struct slice text, struct err *err);

@@ -27,6 +27,7 @@ struct object {
     struct slice list;   // the name of the first member that is an array of objects
     bool has_id;
     bool has_row_count;
+    bool has_duplicate;
 };
 
 // --- One object
@@ -62,7 +63,8 @@ static bool take_member(struct rows *self, struct slice name, struct slice text,
         out->list = name;
     }
     if (i < MEMBER_COUNT) {
-        if (out->members[i].size > 0) { return false; }
+        out->has_duplicate = out->members[i].size > 0;
+        if (out->has_duplicate) { return false; }
         out->members[i] = text;
     } else if (out->other.size == 0) {
         out->other = name;
@@ -91,6 +93,10 @@ static enum status parse(struct rows *self, struct slice text, struct object *ou
     if (take_members(self, text, out)) { return STATUS_OK; }
     if (!utf8_is_valid(text)) { return err_set(err, STATUS_INVALID_ARGUMENT, ROWS_NOT_UTF8); }
     if (json_text_check(text, err) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
+    if (text.data[0] == '{' && !out->has_duplicate) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "invalid JSON: a string has half of a surrogate pair");
+    }
     return err_set(err, STATUS_INVALID_ARGUMENT, "expected a JSON object%s",
                    text.data[0] == '{' ? " without duplicate fields" : "");
 }
