@@ -3,6 +3,21 @@ load("@lightcone_rules//:defs.bzl", "cc_binary")
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library", "lightcone_cc_test")
 load("//tests/harness:defs.bzl", "script_test")
 
+# Apart from the others, so that a unit test can feed them generated documents.
+lightcone_cc_library(
+    name = "json_targets",
+    testonly = True,
+    srcs = ["json_targets.c"],
+    hdrs = ["fuzz.h"],
+    visibility = ["//tests/unit/dataplane/codec:__pkg__"],
+    deps = [
+        "//dataplane/base",
+        "//dataplane/codec:json",
+        "//deploy/bazel/sys:jansson",
+        "//txn/collection:format",
+    ],
+)
+
 lightcone_cc_library(
     name = "targets",
     testonly = True,
@@ -22,6 +37,7 @@ lightcone_cc_library(
     ],
     hdrs = ["fuzz.h"],
     deps = [
+        ":json_targets",
         "//api/cli",
         "//api/data",
         "//api/etcd:codec",
