@@ -83,7 +83,7 @@ static void data_put_error(struct proto_writer *w, const struct rpc_error *error
     proto_close(w, mark);
 }
 
-// The contents of a BatchReply: an error, or else an answer, a collection call's response or an encoded body.
+// The contents of a BatchReply: an error, or else an answer, a `doc` or an encoded body.
 struct data_reply {
     const struct rpc_error *error;
     const struct data_answer *answer;
@@ -177,6 +177,7 @@ static void data_stream_reply(struct data_stream *stream, const struct data_item
         later = rpc_pool_error(rpc_call_of(stream), RPC_POOL_REPLIES);
         error = &later;
     }
+    if (error == &later && reply.doc != NULL) { data__doc_amend_overload(item->doc, &later); }
     reply.error = error;
     data_stream_append(stream, item, &reply);
     stream->data->turn_reads += reply.read_size > 0;

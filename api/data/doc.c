@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <string.h>
 
-enum { BLOCK_SIZE = 512, DOCUMENT_OVERHEAD = 64 };
+enum { BLOCK_SIZE = 512, ITEM_OVERHEAD = 64 };
 
 // --- Memory
 
@@ -80,16 +80,34 @@ static void fail(struct data_doc *self, const struct router_result *result) {
     self->done(self->ctx, &(struct data_doc_reply){self, .error = &error});
 }
 
-static void respond(struct data_doc *self, const struct collection_result *result) {
-    const bool only_reads =
-        self->call.kind == COLLECTION_CALL_GET || self->call.kind == COLLECTION_CALL_FIND;
-    struct data_doc_reply reply = {self, .result = result};
-    for (uint32_t i = 0; only_reads && i < result->document_count; i++) {
+static size_t size_of(const struct collection_result *result) {
+    size_t size = result->schema != NULL ? result->schema->text.size : 0;
+    for (uint32_t i = 0; i < result->document_count; i++) {
         const struct collection_document *it = &result->documents[i];
-        reply.read_size +=
-            DOCUMENT_OVERHEAD + it->primary.size + it->json.size + 2 * it->entry.size;
+        size += ITEM_OVERHEAD + it->primary.size + it->json.size + 2 * it->entry.size;
     }
-    self->done(self->ctx, &reply);
+    for (uint32_t i = 0; i < result->problem_count; i++) {
+        size += ITEM_OVERHEAD + result->problems[i].primary.size + result->problems[i].index.size;
+    }
+    return size;
+}
+
+// A tiny write can ask for large documents, so even its response needs room. The report of a
+// repair cannot be asked for again.
+static void respond(struct data_doc *self, const struct collection_result *result) {
+    const size_t size = size_of(result);
+    const bool must_go = (has_envelope(self) && size <= RPC_SMALL_SIZE) ||
+                         (self->call.kind == COLLECTION_CALL_VERIFY && self->call.verify.repairs);
+    self->done(self->ctx,
+               &(struct data_doc_reply){self, .result = result, .read_size = must_go ? 0 : size});
+}
+
+void data__doc_amend_overload(const struct data_doc *self, struct rpc_error *error) {
+    if (!has_envelope(self)) { return; }
+    error->status = STATUS_UNKNOWN_OUTCOME;
+    error->txn_id = slice_make(self->txn.v, sizeof(self->txn.v));
+    error->message = SLICE_LITERAL("the node has no room for the documents to return; resend the "
+                                   "request with the same transaction ID");
 }
 
 // --- Steps

@@ -83,6 +83,8 @@ const char *data__doc_method(enum collection_kind kind);
 // `done` may be called before these return.
 void data__doc_start(struct data_doc *self);
 void data__doc_cancel(struct data_doc *self);
+// Corrects the OVERLOADED error for a refused response, which would say that nothing was written.
+void data__doc_amend_overload(const struct data_doc *self, struct rpc_error *error);
 // Logs the call if it was slow. `stream` is as in data_slow.
 void data__doc_log_slow(const struct data_doc_reply *reply, struct data_timer *timer,
                         const char *stream, const struct rpc_call *call);

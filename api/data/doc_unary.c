@@ -22,7 +22,15 @@ static void on_done(void *ctx, const struct data_doc_reply *reply) {
         rpc_fail(call, reply->error);
         return;
     }
-    if (reply->read_size > 0 && rpc_refuse_reply(call, reply->read_size)) { return; }
+    uint64_t charged = 0;  // only to ask: the server charges what it is given to send
+    if (reply->read_size > RPC_SMALL_SIZE &&
+        !rpc_pool_try_resize(call, RPC_POOL_REPLIES, &charged, reply->read_size)) {
+        struct rpc_error error = rpc_pool_error(call, RPC_POOL_REPLIES);
+        data__doc_amend_overload(state->doc, &error);
+        rpc_fail(call, &error);
+        return;
+    }
+    if (charged > 0) { rpc_pool_release(call, RPC_POOL_REPLIES, charged); }
     struct proto_writer w;
     buf_reset(out);
     proto_writer_init(&w, out);

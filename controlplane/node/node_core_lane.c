@@ -289,8 +289,19 @@ static bool is_partitioned(void *ctx, struct shard_id shard) {
     return node_readers_is_partitioned(self->lane.readers, shard);
 }
 
-void node_core__create_gateway(struct node_core *self) {
+static void create_collections(struct node_core *self) {
     enum { SCHEMA_CACHE_DIVISOR = 32 };
+    const uint64_t pool_size = memory_share(MEMORY_TRANSACTIONS, self->config.memory_mb);
+    self->lane.collections = collection_create(
+        &(struct collection_config){.env = self->config.env,
+                                    .hlc = &self->hlc,
+                                    .gateway = self->lane.gateway,
+                                    .commit_size_max = self->config.commit_size_max,
+                                    .memory_size_max = pool_size,
+                                    .cache_size_max = pool_size / SCHEMA_CACHE_DIVISOR});
+}
+
+void node_core__create_gateway(struct node_core *self) {
     struct participant_config participant = {
         .self = self->config.self.id,
         .env = self->config.env,
@@ -354,14 +365,7 @@ void node_core__create_gateway(struct node_core *self) {
         .trace = self->lane.trace,
     };
     self->host.gateway = self->lane.gateway = gateway_create(&gateway);
-    const uint64_t pool_size = memory_share(MEMORY_TRANSACTIONS, self->config.memory_mb);
-    self->lane.collections = collection_create(
-        &(struct collection_config){.env = self->config.env,
-                                    .hlc = &self->hlc,
-                                    .gateway = self->lane.gateway,
-                                    .commit_size_max = self->config.commit_size_max,
-                                    .memory_size_max = pool_size,
-                                    .cache_size_max = pool_size / SCHEMA_CACHE_DIVISOR});
+    create_collections(self);
     apply_on_unforgotten(self->lane.apply, (struct apply_unforgotten_sink){on_unforgotten, self});
 }
 

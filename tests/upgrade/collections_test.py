@@ -62,8 +62,8 @@ class CollectionsTest(unittest.TestCase):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         packed = subprocess.check_output(["git", "-C", os.environ["LIGHTCONE_CHECKOUT"], "archive", f"{FORMER[13].commit}:api/clients/python"])
         subprocess.run(["tar", "-x", "-C", folder], input=packed, check=True)
-        self.application = self.enterContext(subprocess.Popen([sys.executable, "-c", APPLICATION, f"lightcone://{self.cluster.addresses}/t"], cwd=folder,
-                                                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+        command = [sys.executable, "-c", APPLICATION, f"lightcone://{self.cluster.addresses}/t"]
+        self.application = self.enterContext(subprocess.Popen(command, cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
         self.addCleanup(self.application.kill)
 
     def check_application(self, stage):

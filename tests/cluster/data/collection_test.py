@@ -159,13 +159,15 @@ class CallsTest(OneNodeCase):
         self.assertEqual(self.call("DocFind", **lookup("city", "Oslo", count_only=True)).count, 2)
 
         changed = self.write(update("ann", {"city": "Rome"}, {"age": 1}, returns_document=True), mutation(-7, delete=True))
-        self.assertEqual([(it.json, it.version) for it in changed.documents], [(ann.replace("Oslo", "Rome").replace(":30", ":31"), changed.timestamp)])
+        self.assertEqual([(it.json, it.version) for it in changed.documents],
+                         [(ann.replace("Oslo", "Rome").replace(":30", ":31"), changed.timestamp)])
         self.assertEqual([self.find("city", "Oslo"), self.find("city", "Oslo", at=first.timestamp)], [[], [-7, "ann"]])
         self.check_indexes()
 
         self.change(drop="email")
         listed, = self.call("IndexList", collection="users").indexes
-        self.assertEqual((listed.name, listed.ready, [(it.path, it.type) for it in listed.fields]), ("city", True, [("city", "string"), ("age", "integer")]))
+        self.assertEqual((listed.name, listed.ready, [(it.path, it.type) for it in listed.fields]),
+                         ("city", True, [("city", "string"), ("age", "integer")]))
         self.assertEqual(self.error(self.find, "email", "ann@a").status, "NOT_FOUND")
         error = self.error(self.create_index, "place", unique=True, city="string")
         self.assertEqual((error.reason, error.field), ("DUPLICATE", "place"))
@@ -188,7 +190,8 @@ class CallsTest(OneNodeCase):
                                      (mutation("a", update={"add": [{"path": "n", "json": "1x"}]}), "update.add[0].json", "INVALID_JSON"),
                                      (insert("a", {}, if_fields=[{"path": "", "json": "1"}]), "if_fields[0].path", ""),
                                      (insert("a", {"a": "x" * MIB}), "insert", ""), (insert("k" * 4096, {}), "key", ""),
-                                     (insert(b"\xfe", {}), "key", ""), (insert("a", {}, ttl_ms=0), "ttl_ms", ""), (mutation("a", delete=False), "delete", "")):
+                                     (insert(b"\xfe", {}), "key", ""), (insert("a", {}, ttl_ms=0), "ttl_ms", ""),
+                                     (mutation("a", delete=False), "delete", "")):
             error = self.error(self.write, insert("fine", {}), write)
             self.assertEqual((error.status, error.field, error.reason), ("INVALID_ARGUMENT", f"writes[1].{field}", reason))
         self.assertRegex(self.error(self.write, insert("a", '{"a":1,}')).message, r"\b7\b")
@@ -228,7 +231,8 @@ class CallsTest(OneNodeCase):
         self.create_index("email", unique=True, email="string")
         at = self.write(insert("a", {"email": "a"}), insert("b", {}, ttl_ms=60000), insert("c", {}, expires_at=0), note="ticket 7").timestamp
         self.write(update("a", {"email": "b"}))
-        self.assertEqual([it.expires_at and ((it.expires_at >> 12) - (at >> 12)) // 1000 for it in self.documents("a", "b", "c")], [3600000, 60000, 0])
+        self.assertEqual([it.expires_at and ((it.expires_at >> 12) - (at >> 12)) // 1000 for it in self.documents("a", "b", "c")],
+                         [3600000, 60000, 0])
         self.assertIn("ticket 7", cli("history", self.name, '["users","doc","b"]', "--tuples", address=self.node.rpc).stdout)
         self.check_indexes()
 
@@ -248,6 +252,18 @@ class CallsTest(OneNodeCase):
         self.assertLess(stream.largest_message, MIB)
         page = stream.ask(item("doc_find", **lookup("city", "Oslo"))).doc_find
         self.assertEqual(keys_of(page) + keys_of(stream.ask(item("doc_find", **lookup("city", "Oslo", after=page.resume))).doc_find), list(range(5)))
+
+    def test_returned_documents_that_find_no_room_are_sent_to_a_retry(self):
+        self.write(*(insert(number, {"text": "x" * (MIB - 100)}) for number in range(3)))
+        writes = [update(number, add={"age": 1}, returns_document=True) for number in range(3)]
+        first = self.write(*writes, txn_id=generated_id())
+        item = {"doc_write": {"keyspace": self.name, "txn_id": first.txn_id, "writes": writes}}
+        stream = self.stream()
+        tags = stream.send(*[item] * 20)
+        wait(lambda: series(self.node).get('rpc_requests_total{method="Data.DocWrite",code="UNKNOWN"}'), DEADLINE, "a refused response")
+        replies = [stream.reply(tag) for tag in tags]
+        self.assertIn(("UNKNOWN_OUTCOME", first.txn_id), [(it.error.status, it.error.txn_id) for it in replies])
+        self.assertEqual((stream.ask(item).doc_write.documents, self.value(0)["age"]), (first.documents, 1))
 
     def test_a_transaction_sees_its_own_writes(self):
         self.write(insert("ann", {"email": "a", "city": "Oslo"}))
@@ -301,7 +317,8 @@ class CallsTest(OneNodeCase):
                                mutation(key, delete=True)])
 
         def item(number):
-            requests = [{"begin": {"keyspace": self.name}}, {"doc_write": {"writes": [write(), write()]}}, {"doc_find": lookup("email")}, {"commit": {}}]
+            requests = [{"begin": {"keyspace": self.name}}, {"doc_write": {"writes": [write(), write()]}},
+                        {"doc_find": lookup("email")}, {"commit": {}}]
             ids = {"keyspace": self.name, "txn_id": rng.choice([generated_id(), rng.randbytes(16)]), "settle": rng.random() < 0.2}
             return rng.choice([{"transact": {"id": number + 1, "requests": requests}}, {"doc_write": {**ids, "writes": [write()]}},
                                {"commit": {**ids, "mutations": [raw_put(row(rng.choice("az")), {"email": rng.choice("ab")})]}},
@@ -322,7 +339,8 @@ class CallsTest(OneNodeCase):
         txn.commit()
         self.assertEqual([self.find("email", "a"), keys_of(self.begin().ask(doc_find=lookup("email")).doc_find)], [["ann"]] * 2)
         cli("keyspace", "alter", self.name, "--max-ops", "1", address=self.node.rpc)
-        for request in (pb.DocWriteRequest(keyspace=self.name, writes=[replace(it, {}) for it in range(20)]), pb.DocFindRequest(keyspace=self.name, **lookup())):
+        for request in (pb.DocWriteRequest(keyspace=self.name, writes=[replace(it, {}) for it in range(20)]),
+                        pb.DocFindRequest(keyspace=self.name, **lookup())):
             method = getattr(self.stub, type(request).__name__.removesuffix("Request"))
             wait(lambda: (error := method.future(request, timeout=DEADLINE).exception()) and detail(error).reason == "RATE_LIMITED")
 
