@@ -22,6 +22,8 @@ TOPICS = {
     "scans": ("Scans and counts", "Data.Scan Data.Count"),
     "commits": ("Commits", "Data.Commit Data.TxnStatus"),
     "mutations": ("Conditions and mutations", "Condition Mutation MergeType"),
+    "documents": ("Documents", "Data.DocGet Data.DocWrite Data.DocFind"),
+    "indexes": ("Indexes", "Data.Index*"),
     "transactions": ("Interactive transactions", "Data.Transact"),
     "batches": ("Batches", "Data.Batch"),
     "watch": ("Change streams and key history", "Data.Watch Admin.KeyHistory"),

@@ -258,9 +258,10 @@ class CallsTest(OneNodeCase):
         writes = [update(number, add={"age": 1}, returns_document=True) for number in range(3)]
         first = self.write(*writes, txn_id=generated_id())
         item = {"doc_write": {"keyspace": self.name, "txn_id": first.txn_id, "writes": writes}}
-        stream = self.stream()
+        metric = 'rpc_requests_total{method="Data.DocWrite",code="UNKNOWN"}'
+        stream, before = self.stream(), series(self.node).get(metric, 0)
         tags = stream.send(*[item] * 20)
-        wait(lambda: series(self.node).get('rpc_requests_total{method="Data.DocWrite",code="UNKNOWN"}'), DEADLINE, "a refused response")
+        wait(lambda: series(self.node).get(metric, 0) > before, DEADLINE, "a refused response")
         replies = [stream.reply(tag) for tag in tags]
         self.assertIn(("UNKNOWN_OUTCOME", first.txn_id), [(it.error.status, it.error.txn_id) for it in replies])
         self.assertEqual((stream.ask(item).doc_write.documents, self.value(0)["age"]), (first.documents, 1))
