@@ -180,8 +180,21 @@ def etcd_history(cluster: Cluster, revisions: list[int]) -> list[str]:
     return [read(revision) for revision in revisions]
 
 
+def collection_from_rows(db: lightcone.Database) -> dict[str, Any]:
+    """Below version 14, a cluster has no collection calls. Index 1 is on the email, and index 2 on the city and the age."""
+    def find(*prefix: Any) -> list[Any]:
+        return [documents[lightcone.unpack(primary)] for _, primary in db.scan(("users", "index", *prefix))]
+    documents = {lightcone.unpack(key)[2:]: json.loads(value) for key, value in db.scan(("users", "doc"))}
+    expected = {((1, it["email"]) if "email" in it else (1, None, *key), key) for key, it in documents.items()}
+    expected |= {((2, it["city"], it.get("age"), *key), key) for key, it in documents.items()}
+    entries = {(lightcone.unpack(key)[2:], lightcone.unpack(primary)) for key, primary in db.scan(("users", "index"))}
+    return {"by city": find(2, "Oslo"), "by email": find(1, "ada@flushed.example"), "problems": len(expected ^ entries)}
+
+
 def collection(node: Node) -> dict[str, Any]:
     with lightcone.connect(f"lightcone://{node.rpc}/people", timeout=TIMEOUT) as db:
+        if admin(node, "ClusterStatus").cluster_version < 14:
+            return collection_from_rows(db)
         users = db.collection("users")
         return {"by city": [found.value for found in users.find("city", "Oslo")],
                 "by email": [found.value for found in users.find("email", "ada@flushed.example")], "problems": len(users.verify())}

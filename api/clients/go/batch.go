@@ -156,7 +156,7 @@ func (b *batch) ask(ctx context.Context, request item, response proto.Message) *
 		return it.err
 	}
 	defer items.Put(it)
-	if it.field == field && decode(it.data, response) == nil {
+	if it.field == replyField(field) && decode(it.data, response) == nil {
 		it.data = nil
 		return nil
 	}

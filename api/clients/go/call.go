@@ -90,6 +90,15 @@ func (c *call) address(request proto.Message) {
 	case *pb.CommitRequest:
 		r.Keyspace, r.KeyspaceId, r.Hlc = name, id, c.db.latest.Load()
 		return
+	case *pb.DocGetRequest:
+		r.Keyspace, r.KeyspaceId, r.Hlc = name, id, c.db.latest.Load()
+		return
+	case *pb.DocWriteRequest:
+		r.Keyspace, r.KeyspaceId, r.Hlc = name, id, c.db.latest.Load()
+		return
+	case *pb.DocFindRequest:
+		r.Keyspace, r.KeyspaceId, r.Hlc = name, id, c.db.latest.Load()
+		return
 	}
 	m := request.ProtoReflect()
 	fields := m.Descriptor().Fields()
@@ -107,7 +116,11 @@ func (c *call) ask(method string, request, response proto.Message) *Error {
 		if err == nil {
 			return nil
 		}
-		if err.action == pb.Action_ACTION_GIVE_UP && (strings.HasPrefix(method, "Admin/") || method == "Outbox/Amend") {
+		isIndexCall := strings.HasPrefix(method, "Data/Index")
+		if err.Status == ErrNotSupported && err.detail == nil && !err.keepsNode && (isIndexCall || strings.HasPrefix(method, "Data/Doc")) {
+			err.Message, err.action = "this node has no collection calls; upgrade all nodes, then run `lightcone cluster upgrade`", pb.Action_ACTION_GIVE_UP
+		}
+		if err.action == pb.Action_ACTION_GIVE_UP && (strings.HasPrefix(method, "Admin/") || method == "Outbox/Amend" || isIndexCall) {
 			switch err.Status { // A node cannot know that this package makes only idempotent changes.
 			case ErrUnavailable, ErrDeadlineExceeded, ErrUnknownOutcome, ErrCanceled, ErrClockAhead, ErrNoSpace, "NOT_LEADER", "STALE_SHARD_MAP":
 				err.action = pb.Action_ACTION_NEXT_NODE

@@ -23,6 +23,9 @@ const (
 	fieldTransact = 7
 	fieldPart     = 8 // in an item, accepts_parts
 	fieldMore     = 9
+
+	// In a reply, these have the next higher number.
+	fieldDocGet, fieldDocWrite, fieldDocFind = 9, 10, 11
 )
 
 // batchField returns 0 for a request that needs a call of its own.
@@ -33,8 +36,22 @@ func batchField(request proto.Message) protowire.Number {
 		return fieldCommit
 	} else if r, ok := request.(*pb.ScanRequest); ok && len(r.Cursor) == 0 {
 		return fieldScan
+	} else if _, ok := request.(*pb.DocGetRequest); ok {
+		return fieldDocGet
+	} else if r, ok := request.(*pb.DocWriteRequest); ok && !r.Settle {
+		return fieldDocWrite
+	} else if _, ok := request.(*pb.DocFindRequest); ok {
+		return fieldDocFind
 	}
 	return 0
+}
+
+// replyField returns the field that has the response to an item's field.
+func replyField(field protowire.Number) protowire.Number {
+	if field >= fieldDocGet {
+		return field + 1
+	}
+	return field
 }
 
 func appendItem(message []byte, it *item) []byte {
@@ -56,10 +73,10 @@ func parseReply(encoded []byte) (r envelope, ok bool) {
 	ok = eachField(encoded, func(number protowire.Number, value uint64, data []byte) bool {
 		if number == fieldTag {
 			r.tag = value
-		} else if number <= fieldPart {
-			r.field, r.data = number, data
 		} else if number == fieldMore {
 			r.more = value != 0
+		} else if number <= replyField(fieldDocFind) {
+			r.field, r.data = number, data
 		}
 		return true
 	})

@@ -15,6 +15,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"google.golang.org/protobuf/proto"
+
 	"lightcone/internal/pb"
 )
 
@@ -120,8 +122,7 @@ func (db *DB) Settle(ctx context.Context, id TxnID, key string) (Timestamp, erro
 	return Timestamp(status.Timestamp), nil
 }
 
-// commit applies ops once. Without an ID from the caller, it replaces an ID that the cluster has
-// aborted, as after the loss of a coordinator.
+// commit applies ops once.
 func (c *call) commit(id *TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, *Error) {
 	if c.mayBypass {
 		if err := checkBypass(c.ctx); err != nil {
@@ -141,42 +142,63 @@ func (c *call) commit(id *TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, 
 	if len(ops) == 0 {
 		return nil, nil
 	}
-	for response := new(pb.CommitResponse); ; {
+	response := new(pb.CommitResponse)
+	err := c.submit(submission{"Data/Commit", request, response, &request.TxnId, &request.Settle, settlingKey(written, request.Conditions)}, id, maySettle)
+	if err == nil {
+		err = c.db.outcome(response, len(request.Conditions), request.Mutations)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return response, nil
+}
+
+// A submission is a request that commits: Commit or DocWrite.
+type submission struct {
+	method   string
+	request  proto.Message
+	response interface {
+		proto.Message
+		GetResult() pb.CommitResult
+	}
+	txnID  *[]byte // the request's fields
+	settle *bool
+	key    string // for Settle
+}
+
+// submit returns nil once the response has the outcome. Without an ID from the caller, it replaces an
+// ID that the cluster has aborted, as after the loss of a coordinator.
+func (c *call) submit(s submission, id *TxnID, maySettle bool) *Error {
+	for {
 		if c.txnID, c.inDoubt = NewTxnID(), false; id != nil {
-			c.txnID, request.Settle = *id, id.isLateRetry()
+			c.txnID, *s.settle = *id, id.isLateRetry()
 		}
-		request.TxnId = c.txnID[:]
-		err := c.ask("Data/Commit", request, response)
+		*s.txnID = c.txnID[:]
+		err := c.ask(s.method, s.request, s.response)
 		aborted := err != nil && err.action == pb.Action_ACTION_NEW_ID
 		if aborted && id == nil {
 			if err = c.recover(err); err == nil {
 				continue
 			}
 		} else if err != nil && c.inDoubt && !aborted {
-			err = c.resolve(request, response, settlingKey(written, request.Conditions), err, maySettle)
+			err = c.resolve(s, err, maySettle)
 		}
-		if err == nil {
-			err = c.db.outcome(response, len(request.Conditions), request.Mutations)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return response, nil
+		return err
 	}
 }
 
-// resolve handles a commit whose retries ended in doubt, and returns nil if response has its
+// resolve handles a commit whose retries ended in doubt, and returns nil if the response has its
 // outcome. Settling spends the ID, so it is the last resort.
-func (c *call) resolve(request *pb.CommitRequest, response *pb.CommitResponse, key string, failure *Error, maySettle bool) *Error {
+func (c *call) resolve(s submission, failure *Error, maySettle bool) *Error {
 	if !maySettle {
-		return c.unknown(c.txnID, key, failure)
+		return c.unknown(c.txnID, s.key, failure)
 	}
-	request.Settle = true
-	err := c.restart(c.timeout).ask("Data/Commit", request, response)
+	*s.settle = true
+	err := c.restart(c.timeout).ask(s.method, s.request, s.response)
 	if err != nil && err.action != pb.Action_ACTION_NEW_ID {
-		return c.unknown(c.txnID, key, err)
+		return c.unknown(c.txnID, s.key, err)
 	}
-	if err != nil || response.Result == pb.CommitResult_COMMIT_RESULT_ABORTED {
+	if err != nil || s.response.GetResult() == pb.CommitResult_COMMIT_RESULT_ABORTED {
 		return withoutDoubt(failure)
 	}
 	return nil

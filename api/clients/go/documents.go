@@ -1,254 +1,148 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Reads and writes the documents of a collection, together with their index entries.
+// Converts the keys, documents and rejections of collections between Go and the node's messages.
 
 package lightcone
 
 import (
-	"bytes"
-	"context"
-	"encoding/json"
-	"errors"
-	"sync/atomic"
+	"sort"
 	"unicode/utf8"
+
+	"lightcone/internal/pb"
 )
 
-const (
-	readDocuments = 15  // of up to 1 MiB each, which fit in one response
-	depthMax      = 256 // The parser of every client can read this many levels.
-)
-
-type documents struct {
-	db                      *DB
-	name, prefix, schemaKey string
-	schema                  atomic.Pointer[schema]    // the latest one seen, which each call validates
-	checkLossless           func(stored []byte) error // for the collection's type
-	inserting               atomic.Bool               // the last put found no document
-}
-
-// A hit is the row of a document, and the key of its entry.
-type hit struct {
-	*Row
-	entry string
-}
-
-func stored(row *Row) []byte {
-	value, _ := valueOf(row, nil)
-	return value
-}
-
-func readRows(ctx context.Context, txn *Txn, keys []string) ([]*Row, error) {
-	var all []*Row
-	for len(keys) > 0 {
-		chunk := keys
-		if len(chunk) > readDocuments {
-			chunk = chunk[:readDocuments]
+func toDocKey(key any) (*pb.DocKey, *Error) {
+	var elements Tuple
+	switch key := key.(type) {
+	case int:
+		return &pb.DocKey{Form: &pb.DocKey_Integer{Integer: int64(key)}}, nil
+	case int64:
+		return &pb.DocKey{Form: &pb.DocKey_Integer{Integer: key}}, nil
+	case string:
+		if utf8.ValidString(key) {
+			return &pb.DocKey{Form: &pb.DocKey_Text{Text: key}}, nil
 		}
-		rows, err := txn.GetRows(ctx, chunk)
+		elements = Tuple{key}
+	case Tuple:
+		elements = key
+	case []any:
+		elements = key
+	default:
+		elements = Tuple{key}
+	}
+	if key == nil || len(elements) == 0 {
+		return nil, invalid("the key of a document must not be nil or an empty tuple")
+	}
+	packed, err := appendTuple(nil, elements, 0)
+	return &pb.DocKey{Form: &pb.DocKey_Tuple{Tuple: packed}}, err
+}
+
+func fromDocKey(key *pb.DocKey) any {
+	switch form := key.GetForm().(type) {
+	case *pb.DocKey_Text:
+		return form.Text
+	case *pb.DocKey_Integer:
+		return form.Integer
+	}
+	return fromPrimary(string(key.GetTuple()))
+}
+
+func fromPrimary(primary string) any {
+	elements, err := Unpack(primary)
+	if err != nil { // after a raw write
+		return []byte(primary)
+	} else if len(elements) == 1 {
+		if _, nested := elements[0].(Tuple); !nested {
+			return elements[0]
+		}
+	}
+	return elements
+}
+
+func rowKey(collection string, key *pb.DocKey) string {
+	if tuple := key.GetTuple(); tuple != nil {
+		return MustPack(collection, "doc") + string(tuple)
+	}
+	return MustPack(collection, "doc", fromDocKey(key))
+}
+
+func toJSON(v any) (string, *Error) {
+	text, err := encodeJSON(v)
+	if err == nil && !utf8.Valid(text) {
+		err = invalid("JSON must be in UTF-8, unlike %.60q", text)
+	}
+	return string(text), err
+}
+
+func toObject(name string, v any) (string, *Error) {
+	text, err := toJSON(v)
+	if err == nil && text[0] != '{' {
+		err = invalid("%s must be a JSON object, not %.60s", name, text)
+	}
+	return text, err
+}
+
+// toFields sorts the paths, so that equal calls make equal documents.
+func toFields(values map[string]any) (fields []*pb.DocField, _ *Error) {
+	for path, value := range values {
+		text, err := toJSON(value)
 		if err != nil {
 			return nil, err
 		}
-		all, keys = append(all, rows...), keys[len(chunk):]
+		fields = append(fields, &pb.DocField{Path: path, Json: text})
 	}
-	return all, nil
+	sort.Slice(fields, func(i, j int) bool { return fields[i].Path < fields[j].Path })
+	return fields, nil
 }
 
-// read returns the schema, and the rows of the keys, in one round trip.
-func (d *documents) read(ctx context.Context, txn *Txn, keys ...string) (*schema, []*Row, error) {
-	rows, err := txn.GetRows(ctx, append([]string{d.schemaKey}, keys...))
-	if err != nil {
-		return nil, nil, err
+// toWrite returns a write without an action. It is not nil, even with an error.
+func toWrite(collection string, key any, condition If, options []PutOption) (*pb.DocMutation, *Error) {
+	docKey, badKey := toDocKey(key)
+	fields, badFields := toFields(condition.Fields)
+	write := &pb.DocMutation{Collection: collection, Key: docKey, IfVersion: uint64(condition.Version), IfFields: fields}
+	if err := firstOf(badKey, badFields); err != nil || len(options) == 0 {
+		return write, err
 	}
-	s := d.schema.Load()
-	if !bytes.Equal(s.stored, stored(rows[0])) {
-		if s, err = parseSchema(d.name, stored(rows[0])); err == nil {
-			d.schema.Store(s)
-		}
+	put := Put("", nil, options...)
+	switch end := put.mutation.GetPutExpiring().GetEnd().(type) {
+	case *pb.PutExpiring_TtlMs:
+		write.End = &pb.DocMutation_TtlMs{TtlMs: end.TtlMs}
+	case *pb.PutExpiring_ExpiresAt:
+		write.End = &pb.DocMutation_ExpiresAt{ExpiresAt: end.ExpiresAt}
 	}
-	return s, rows[1:], err
+	return write, put.err
 }
 
-// matches is false if a raw write has changed or deleted the entry's document. It fails if that cannot be determined.
-func (x *index) matches(entry Row, row *Row) (bool, error) {
-	document := parseDocument(stored(row))
-	if document == nil && row != nil && !(utf8.Valid(row.Value) && json.Valid(row.Value)) {
-		return false, x.errorf(ErrInvalidArgument, "UNREADABLE_DOCUMENT", "document %v is not JSON", fromPrimary(string(entry.Value)))
-	}
-	expected, err := x.entry(document, string(entry.Value))
-	if reasonOf(err) == "INEXACT_NUMBER" { // Release 0.5 indexed the rounded number.
-		return false, err
-	}
-	return expected.key == entry.Key, nil
-}
+// exists allows for a raw write of an empty value, which has a version.
+func exists(d *pb.Document) bool { return d.GetJson() != "" || d.GetVersion() != 0 }
 
-// readIndexed returns the rows of the entries' documents.
-func (d *documents) readIndexed(ctx context.Context, txn *Txn, entries []Row) ([]*Row, error) {
-	keys := make([]string, len(entries))
-	for i, e := range entries {
-		keys[i] = d.prefix + string(e.Value)
-	}
-	return readRows(ctx, txn, keys)
-}
-
-func (d *documents) resolve(ctx context.Context, txn *Txn, x *index, entries []Row) (hits []hit, _ error) {
-	rows, err := d.readIndexed(ctx, txn, entries)
-	for i := 0; i < len(rows) && err == nil; i++ {
-		var matches bool
-		if matches, err = x.matches(entries[i], rows[i]); matches {
-			hits = append(hits, hit{rows[i], entries[i].Key})
-		}
-	}
-	return hits, err
-}
-
-// holders returns the values of those entries that are unique and exist.
-func holders(ctx context.Context, txn *Txn, entries []entry) (map[string]string, error) {
-	var keys []string
-	for _, e := range entries {
-		if e.unique {
-			keys = append(keys, e.key)
-		}
-	}
-	rows, err := txn.GetRows(ctx, keys)
-	held := map[string]string{}
-	for _, row := range rows {
-		if row != nil {
-			held[row.Key] = string(row.Value)
-		}
-	}
-	return held, err
-}
-
-func (d *documents) checkUnique(ctx context.Context, txn *Txn, entries []entry, held map[string]string) error {
-	for _, e := range entries {
-		if holder, ok := held[e.key]; ok && e.unique && holder != e.primary {
-			hits, err := d.resolve(ctx, txn, e.index, []Row{{Key: e.key, Value: []byte(holder)}})
-			if err != nil {
-				return err
-			} else if len(hits) > 0 {
-				return e.index.errorf(ErrDuplicate, "DUPLICATE", "documents %v and %v cannot both have %v",
-					fromPrimary(holder), fromPrimary(e.primary), fromPrimary(e.key[len(e.index.prefix):]))
-			}
-		}
-		held[e.key] = e.primary
+func decodeDocument(collection string, d *pb.Document, v any) *Error {
+	if err := decodeJSON([]byte(d.Json), v); err != nil {
+		return undecodable(rowKey(collection, d.Key), err)
 	}
 	return nil
 }
 
-// insert writes a new document in one round trip. It returns false if that takes a transaction after all.
-func (d *documents) insert(ctx context.Context, primary string, value []byte, options []PutOption) (bool, error) {
-	s := d.schema.Load()
-	entries, err := s.entries(parseDocument(value), primary)
-	if err != nil {
-		return false, nil
-	}
-	ops := []Op{Put(d.prefix+primary, value, options...), IfAbsent(d.prefix + primary), IfEquals(d.schemaKey, s.stored)}
-	for _, e := range entries {
-		if ops = append(ops, Put(e.key, []byte(primary), options...)); e.unique {
-			ops = append(ops, IfAbsent(e.key))
-		}
-	}
-	if _, err = d.db.Commit(ctx, ops...); errors.Is(err, ErrConditionFailed) {
-		return false, nil
-	}
-	return true, err
+func toDocument[T any](collection string, d *pb.Document) (Document[T], *Error) {
+	document := Document[T]{Key: fromDocKey(d.Key), Cursor: d.Cursor, Version: Timestamp(d.Version), ExpiresAt: Timestamp(d.ExpiresAt)}
+	err := decodeDocument(collection, d, &document.Value)
+	return document, err
 }
 
-// replace deletes the document if value is nil. Unchanged entries are written too, so that they get
-// its new expiry time.
-func (d *documents) replace(ctx context.Context, txn *Txn, primary string, value []byte, options []PutOption) (existed bool, _ error) {
-	s, rows, err := d.read(ctx, txn, d.prefix+primary)
-	if err != nil {
-		return false, err
-	}
-	entries, err := s.entries(parseDocument(value), primary)
-	if err != nil {
-		return false, err
-	}
-	if value != nil && rows[0] != nil {
-		if loss := d.checkLossless(rows[0].Value); loss != nil {
-			e := errorf(ErrFailedPrecondition, "collection %q: the Go type cannot hold all of the stored document %v (%v), so Put would lose that part; "+
-				"extend the type, or Delete the document first", d.name, fromPrimary(primary), loss)
-			e.Key, e.Reason = rows[0].Key, "LOSSY_TYPE"
-			return true, e
-		}
-	}
-	old, _ := s.entries(parseDocument(stored(rows[0])), primary)
-	held, err := holders(ctx, txn, append(old, entries...))
-	if err != nil {
-		return false, err
-	}
-	ops := []Op{Delete(d.prefix + primary)}
-	if value != nil {
-		ops[0] = Put(d.prefix+primary, value, options...)
-	}
-	for i, e := range entries {
-		// Before its backfill, or after a raw write, a document may have a unique value whose entry belongs to another.
-		if was := old[i]; was.key != "" && was.key != e.key && (!was.unique || held[was.key] == primary) {
-			ops = append(ops, Delete(was.key))
-		}
-		if value != nil {
-			ops = append(ops, Put(e.key, []byte(primary), options...))
-		}
-	}
-	if err := d.checkUnique(ctx, txn, entries, held); err != nil {
-		return false, err
-	}
-	return rows[0] != nil, txn.Write(ops...)
+var rejectionStatuses = map[string]Status{
+	"ALREADY_EXISTS": ErrDuplicate, "DUPLICATE": ErrDuplicate, "NOT_FOUND": ErrNotFound, "CONDITION_FAILED": ErrConditionFailed,
 }
 
-// lookUp finds a unique value with two plain reads, unless that takes a transaction after all. A
-// document that has the value is the only one at that moment.
-func (d *documents) lookUp(ctx context.Context, name string, values []any) (_ []hit, done bool, _ error) {
-	s := d.schema.Load()
-	x := s.named(name)
-	if x == nil || !x.Ready {
-		return nil, false, nil
+func fromRejection(r *pb.DocRejection, writes []*pb.DocMutation) *Error {
+	if r == nil || int(r.Position) >= len(writes) {
+		return errorf(ErrConditionFailed, "the write was rejected, but the reason was lost")
 	}
-	key, unique, _ := x.key(values, "")
-	if !unique || len(key) >= keyBytesMax {
-		return nil, false, nil
-	}
-	rows, err := d.db.GetRows(ctx, []string{d.schemaKey, key})
-	if err != nil {
-		return nil, true, err
-	} else if current := bytes.Equal(stored(rows[0]), s.stored); !current || rows[1] == nil {
-		return nil, current, nil
-	}
-	row, err := d.db.GetRow(ctx, d.prefix+string(rows[1].Value))
-	if err == nil {
-		done, err = x.matches(*rows[1], row)
-	}
-	return []hit{{row, key}}, done || err != nil, err
+	e, write := errorf(firstOf(rejectionStatuses[r.Reason], ErrInvalidArgument), "%s", r.Message), writes[r.Position]
+	e.Reason, e.Field, e.Key = r.Reason, r.Index, rowKey(write.Collection, write.Key)
+	return e
 }
 
-func (d *documents) search(ctx context.Context, txn *Txn, name string, q Query) (all []hit, _ error) {
-	s, _, err := d.read(ctx, txn)
-	if err != nil {
-		return nil, err
-	}
-	x, err := s.usable(name)
-	if err != nil {
-		return nil, err
-	}
-	low, high, err := x.bounds(q)
-	for err == nil && low < high && (q.Limit == 0 || len(all) < q.Limit) {
-		size, order := pageRows, scanOption(func(s *scanOptions) { s.reverse = q.Reverse })
-		if q.Limit != 0 && q.Limit-len(all) < size {
-			size = q.Limit - len(all)
-		}
-		var entries []Row
-		var hits []hit
-		if entries, err = txn.Scan(ctx, Between(low, high), Limit(size), order).All(); err == nil {
-			hits, err = d.resolve(ctx, txn, x, entries)
-		}
-		if all = append(all, hits...); len(entries) < size {
-			break
-		} else if last := entries[size-1].Key; q.Reverse {
-			high = last
-		} else {
-			low = successor(last)
-		}
-	}
-	return all, err
+// isRejected reports whether a write was rejected for this reason.
+func isRejected(e *Error, reason string) bool {
+	return e != nil && e.detail == nil && e.Reason == reason
 }

@@ -28,12 +28,12 @@ const (
 	ErrClockAhead         Status = "CLOCK_AHEAD"
 	ErrConditionFailed    Status = "CONDITION_FAILED"
 	ErrDeadlineExceeded   Status = "DEADLINE_EXCEEDED"
-	ErrDuplicate          Status = "DUPLICATE" // in a unique index; also matches ErrConditionFailed
+	ErrDuplicate          Status = "DUPLICATE" // in a unique index, or the key of an Insert; also matches ErrConditionFailed
 	ErrFailedPrecondition Status = "FAILED_PRECONDITION"
 	ErrInvalidArgument    Status = "INVALID_ARGUMENT"
 	ErrLockBusy           Status = "LOCK_BUSY" // also matches ErrConditionFailed
 	ErrNoSpace            Status = "NO_SPACE"
-	ErrNotFound           Status = "NOT_FOUND" // a keyspace or topic; a missing key is not an error
+	ErrNotFound           Status = "NOT_FOUND" // a keyspace, topic or index, or the document of an Update
 	ErrNotSupported       Status = "NOT_SUPPORTED"
 	ErrOverloaded         Status = "OVERLOADED"
 	ErrPermissionDenied   Status = "PERMISSION_DENIED"
@@ -122,13 +122,6 @@ func public(e *Error) error {
 	return e
 }
 
-func reasonOf(err error) string {
-	if e := new(Error); errors.As(err, &e) {
-		return e.Reason
-	}
-	return ""
-}
-
 func wrap(s Status, cause error) *Error {
 	e := errorf(s, "%v", cause)
 	e.cause = cause
@@ -153,6 +146,9 @@ func fromDetail(d *pb.ErrorDetail, address string) *Error {
 	e := &Error{Status: Status(d.Status), Reason: d.Reason, Message: d.Message, Address: address,
 		Field: d.Field, Limit: d.Limit, Key: string(d.Key), action: d.Action, detail: d}
 	copy(e.TxnID[:], d.TxnId)
+	if d.Reason == "DUPLICATE" {
+		e.Status = ErrDuplicate
+	}
 	if _, known := pb.Action_name[int32(d.Action)]; !known || d.Action == pb.Action_ACTION_UNSPECIFIED {
 		e.action = pb.Action_ACTION_RESOLVE // the only action that is always safe
 	}

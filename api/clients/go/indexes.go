@@ -1,259 +1,141 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// The stored form of a collection's indexes, which all clients share. See
-// docs/internals/protocols/collections.md.
+// The calls on the indexes of a collection. The node does the work in steps, which these repeat.
 
 package lightcone
 
 import (
-	"encoding/hex"
-	"encoding/json"
-	"fmt"
-	"math"
-	"regexp"
-	"strings"
-	"time"
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"lightcone/internal/pb"
 )
+
+const problemsMax = 1000
 
 // FieldType is the JSON type of an indexed field.
 type FieldType string
 
-// An IntegerField lies within ±(2^53 - 1), because larger integers round to the same float. Use a
-// TimeField for a time.Time, whose JSON does not sort as a string.
+// An IntegerField lies within ±(2^53 - 1), which every JSON library keeps exact. Use a TimeField
+// for a time.Time, whose JSON does not sort as a string.
 const (
 	StringField  FieldType = "string"
 	IntegerField FieldType = "integer"
+	Int64Field   FieldType = "int64"
 	NumberField  FieldType = "number"
 	BooleanField FieldType = "boolean"
 	TimeField    FieldType = "time"
 )
 
-const schemaFormat, indexesMax, integerMax = 1, 32, 1<<53 - 1
+// ArrayOf returns the type of an array whose elements are each indexed. An index may have one.
+func ArrayOf(element FieldType) FieldType { return element + "[]" }
 
-var expectedTypes = map[FieldType]string{StringField: "a Unicode string", IntegerField: "an integer within ±(2^53 - 1)",
-	NumberField: "a number", BooleanField: "a boolean", TimeField: "an RFC 3339 time with a zone"}
-
-var timeFormat = regexp.MustCompile(`^\d{4}-\d\d-\d\dT([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d{1,9})?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$`)
-
-// parseDocument returns nil if there is no value, or a raw write has stored something else.
-func parseDocument(value []byte) map[string]any {
-	document, _ := parseJSON(value).(map[string]any)
-	return document
+// Index declares an index of a Collection.
+type Index struct {
+	Name   string
+	Fields []Field
+	Unique bool
 }
 
-func toPrimary(key any) (string, error) {
-	elements := Tuple{key}
-	switch key := key.(type) {
-	case Tuple:
-		elements = key
-	case []any:
-		elements = key
-	}
-	if key == nil || len(elements) == 0 {
-		return "", invalid("the key of a document must not be nil or an empty tuple")
-	}
-	return Pack(elements...)
+// IndexState is a result of Indexes.
+type IndexState struct {
+	Index
+	Ready bool // All existing documents have been indexed, so Find accepts it.
 }
 
-func fromPrimary(primary string) any {
-	elements, err := Unpack(primary)
-	if err != nil { // after a raw write
-		return []byte(primary)
-	} else if len(elements) == 1 {
-		if _, nested := elements[0].(Tuple); !nested {
-			return elements[0]
+// Field is an indexed field. Its path may have dots, as in "address.city".
+type Field struct {
+	Path string
+	Type FieldType
+}
+
+// Problem is a result of Verify or Repair.
+type Problem struct {
+	Kind     string // "invalid", "missing", "duplicate", "expiry" or "stale"
+	Index    string // empty if the value is not a JSON object
+	Key      any    // of the document
+	Repaired bool
+}
+
+func (c *Collection[T]) step(ctx context.Context, method string, request, response proto.Message) *Error {
+	if c.txn != nil {
+		return errorf(ErrFailedPrecondition, "indexes cannot be listed, created, dropped or verified within a transaction")
+	} else if err := checkBypass(ctx); err != nil {
+		return err
+	}
+	call := c.db.newCall(ctx)
+	if method != "Data/IndexList" {
+		call.hold = call.timeout // The node is silent while it works.
+	}
+	return call.ask(method, request, response)
+}
+
+func (c *Collection[T]) change(ctx context.Context, request *pb.IndexChangeRequest) (changed bool, _ error) {
+	request.Collection = c.name
+	for response := new(pb.IndexChangeResponse); !response.Done; {
+		if err := c.step(ctx, "Data/IndexChange", request, response); err != nil {
+			return false, err
 		}
+		changed, request.IndexId = changed || response.Changed, response.IndexId
 	}
-	return elements
+	return changed, nil
 }
 
-// toElement converts by the declared type, because JSON does not distinguish 1 from 1.0.
-func toElement(kind FieldType, value any) (element any, ok bool) {
-	switch value := value.(type) {
-	case nil:
-		return nil, true
-	case string:
-		if kind == TimeField && timeFormat.MatchString(value) {
-			t, err := time.Parse(time.RFC3339, value)
-			return t.UnixMicro(), err == nil && t.Year() > 0
+// CreateIndex creates an index and waits until it is complete. It returns false if the index
+// existed. After an interruption, call it again. If a document does not fit, the index is dropped again.
+func (c *Collection[T]) CreateIndex(ctx context.Context, declared Index) (created bool, _ error) {
+	index := &pb.IndexDefinition{Name: declared.Name, Unique: declared.Unique}
+	for _, field := range declared.Fields {
+		index.Fields = append(index.Fields, &pb.IndexField{Path: field.Path, Type: string(field.Type)})
+	}
+	return c.change(ctx, &pb.IndexChangeRequest{Change: &pb.IndexChangeRequest_Create{Create: index}})
+}
+
+// DropIndex drops an index and deletes its entries. It returns false if there was none. After an
+// interruption, call it again.
+func (c *Collection[T]) DropIndex(ctx context.Context, name string) (bool, error) {
+	return c.change(ctx, &pb.IndexChangeRequest{Change: &pb.IndexChangeRequest_Drop{Drop: name}})
+}
+
+// Indexes returns the indexes in the order of their creation.
+func (c *Collection[T]) Indexes(ctx context.Context) (indexes []IndexState, _ error) {
+	response := new(pb.IndexListResponse)
+	if err := c.step(ctx, "Data/IndexList", &pb.IndexListRequest{Collection: c.name}, response); err != nil {
+		return nil, err
+	}
+	for _, x := range response.Indexes {
+		index := Index{Name: x.Name, Unique: x.Unique}
+		for _, field := range x.Fields {
+			index.Fields = append(index.Fields, Field{field.Path, FieldType(field.Type)})
 		}
-		return value, kind == StringField
-	case bool:
-		return value, kind == BooleanField
-	case json.Number:
-		number, err := value.Float64()
-		if kind == IntegerField {
-			return int64(number), number == math.Trunc(number) && math.Abs(number) <= integerMax && survives(value, number)
-		} else if number == 0 {
-			number = 0 // not -0
+		indexes = append(indexes, IndexState{index, x.Ready})
+	}
+	return indexes, nil
+}
+
+// Verify compares all documents with the complete indexes, and returns up to 1000 problems.
+func (c *Collection[T]) Verify(ctx context.Context) (problems []Problem, _ error) {
+	return c.verify(ctx, false)
+}
+
+// Repair is like Verify, but also fixes all missing and stale entries and their expiry times, even
+// beyond the problems that it returns.
+func (c *Collection[T]) Repair(ctx context.Context) ([]Problem, error) { return c.verify(ctx, true) }
+
+func (c *Collection[T]) verify(ctx context.Context, repair bool) (problems []Problem, _ error) {
+	request, response := &pb.IndexVerifyRequest{Collection: c.name, Repair: repair}, new(pb.IndexVerifyResponse)
+	for {
+		if err := c.step(ctx, "Data/IndexVerify", request, response); err != nil {
+			return problems, err
 		}
-		return number, kind == NumberField && err == nil
-	}
-	return nil, false
-}
-
-type index struct {
-	ID     int64       `json:"id"`
-	Name   string      `json:"name"`
-	Fields [][2]string `json:"fields"`
-	Unique bool        `json:"unique"`
-	Ready  bool        `json:"ready"`
-
-	collection string
-	prefix     string // also the key of the backfill's position
-}
-
-type entry struct {
-	key     string // empty for no entry
-	primary string // the packed key of its document, and the entry's value
-	unique  bool
-	index   *index
-}
-
-func (x *index) errorf(s Status, reason, format string, args ...any) error {
-	e := errorf(s, "index %q of collection %q: %s", x.Name, x.collection, fmt.Sprintf(format, args...))
-	e.Reason, e.Field = reason, x.Name
-	return e
-}
-
-// key returns the common prefix of the entries whose first fields have these parsed JSON values, and
-// whether only one entry can have them.
-func (x *index) key(values []any, primary string) (key string, unique bool, err error) {
-	if len(values) > len(x.Fields) {
-		return "", false, x.errorf(ErrInvalidArgument, "", "it has %d fields, which is too few for these values and bounds", len(x.Fields))
-	}
-	key, unique = x.prefix, x.Unique && len(values) == len(x.Fields)
-	for i, value := range values {
-		path, kind, whose := x.Fields[i][0], FieldType(x.Fields[i][1]), ""
-		element, ok := toElement(kind, value)
-		number, isNumber := element.(float64)
-		if inexact := ok && isNumber && math.Abs(number) > integerMax && !survives(value.(json.Number), number); inexact || !ok {
-			if primary != "" {
-				whose = fmt.Sprintf(" of document %v", fromPrimary(primary))
-			}
-			text, _ := encodeJSON(value)
-			if inexact {
-				return "", false, x.errorf(ErrInvalidArgument, "INEXACT_NUMBER",
-					"%q%s is %.60s, which a number index would round; store it as a string", path, whose, text)
-			}
-			return "", false, x.errorf(ErrInvalidArgument, "WRONG_TYPE", "%q%s must be %s, not %.60s", path, whose, expectedTypes[kind], text)
-		}
-		key, unique = key+MustPack(element), unique && value != nil
-	}
-	return key, unique, nil
-}
-
-// entry returns the zero entry for a nil document, and with an error.
-func (x *index) entry(document map[string]any, primary string) (entry, error) {
-	values := make([]any, len(x.Fields))
-	for i, field := range x.Fields {
-		values[i] = document
-		for _, name := range strings.Split(field[0], ".") {
-			if _, isArray := values[i].([]any); !isArray { // An array stays, and fits no type.
-				object, _ := values[i].(map[string]any)
-				values[i] = object[name]
+		for _, p := range response.Problems {
+			if len(problems) < problemsMax {
+				problems = append(problems, Problem{p.Kind, p.Index, fromDocKey(p.Key), p.Repaired})
 			}
 		}
-	}
-	key, unique, err := x.key(values, primary)
-	if !unique {
-		key += primary
-	}
-	if err != nil || document == nil {
-		return entry{}, err
-	} else if len(key) >= keyBytesMax {
-		return entry{}, x.errorf(ErrInvalidArgument, "TOO_LONG", "the entry of document %.60s would exceed %d bytes",
-			fmt.Sprint(fromPrimary(primary)), keyBytesMax-1)
-	}
-	return entry{key, primary, unique, x}, nil
-}
-
-// bounds takes a query whose values are parsed JSON.
-func (x *index) bounds(q Query) (low, high string, err error) {
-	if _, unique, err := x.key(q.Values, ""); err == nil && !unique && x.Unique && len(q.Values) == len(x.Fields) {
-		return "", "", x.errorf(ErrInvalidArgument, "WRONG_TYPE", "nil is not a unique value, and would match every document that lacks one")
-	}
-	bound := func(value any, otherwise string) string {
-		values := q.Values
-		if value != nil {
-			values, otherwise = append(append([]any{}, values...), value), ""
-		}
-		key, _, failure := x.key(values, "")
-		if key += otherwise; failure != nil {
-			err = failure
-		} else if len(key) > keyBytesMax { // All entries are shorter.
-			key = key[:keyBytesMax]
-		}
-		return key
-	}
-	if low, high = bound(q.Start, ""), bound(q.End, "\xff"); q.End != nil {
-		low = bound(q.Start, "\x01") // A bound excludes null.
-	}
-	if err != nil || q.After == "" {
-		return low, high, err
-	}
-	decoded, err := hex.DecodeString(q.After)
-	switch cursor := string(decoded); {
-	case err != nil || !strings.HasPrefix(cursor, x.prefix) || len(cursor) >= keyBytesMax:
-		err = x.errorf(ErrInvalidArgument, "", "After is not the cursor of one of its documents")
-	case q.Reverse && cursor < high:
-		high = cursor
-	case !q.Reverse && cursor >= low:
-		low = successor(cursor)
-	}
-	return low, high, err
-}
-
-// schema has the indexes of a collection, as one read saw them.
-type schema struct {
-	Format  int      `json:"format"`
-	Next    int64    `json:"next"`
-	Indexes []*index `json:"indexes"`
-	Dropped []int64  `json:"dropped"` // the IDs of indexes that may still have entries
-
-	collection string
-	stored     []byte
-}
-
-func parseSchema(collection string, stored []byte) (*schema, error) {
-	s := &schema{Next: 1, Indexes: []*index{}, Dropped: []int64{}, collection: collection, stored: stored}
-	if stored == nil {
-		s.Format = schemaFormat
-	} else if json.Unmarshal(stored, s) != nil || s.Format != schemaFormat {
-		return nil, errorf(ErrNotSupported, "the schema of collection %q needs a newer client, or a raw write has replaced it", collection)
-	}
-	for _, x := range s.Indexes {
-		x.collection, x.prefix = collection, MustPack(collection, "index", x.ID)
-	}
-	return s, nil
-}
-
-func (s *schema) named(name string) *index {
-	for _, x := range s.Indexes {
-		if x.Name == name {
-			return x
+		if request.After = response.Resume; request.After == "" || len(problems) == problemsMax && !repair {
+			return problems, nil
 		}
 	}
-	return nil
-}
-
-func (s *schema) usable(name string) (*index, error) {
-	x := s.named(name)
-	if x == nil {
-		return nil, errorf(ErrNotFound, "collection %q has no index %q; create it with CreateIndex", s.collection, name)
-	} else if !x.Ready {
-		return nil, x.errorf(ErrFailedPrecondition, "INDEX_INCOMPLETE", "it is still being built; CreateIndex waits for that, or resumes it")
-	}
-	return x, nil
-}
-
-// entries returns one entry per index, and the first error.
-func (s *schema) entries(document map[string]any, primary string) (entries []entry, first error) {
-	for _, x := range s.Indexes {
-		e, err := x.entry(document, primary)
-		if entries = append(entries, e); first == nil {
-			first = err
-		}
-	}
-	return entries, first
 }

@@ -17,14 +17,14 @@ import (
 )
 
 // encodeJSON leaves <, > and & as they are, like the other clients.
-func encodeJSON(v any) ([]byte, error) {
+func encodeJSON(v any) ([]byte, *Error) {
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
 	if err := encoder.Encode(v); err != nil {
 		return nil, wrap(ErrInvalidArgument, err)
 	}
-	return bytes.TrimSuffix(text.Bytes(), []byte("\n")), public(checkStrings(v, text.Bytes()))
+	return bytes.TrimSuffix(text.Bytes(), []byte("\n")), checkStrings(v, text.Bytes())
 }
 
 // checkStrings fails if the encoder has replaced bytes of v that are not UTF-8. It escapes only those.
@@ -251,26 +251,4 @@ func normalize(number string) string {
 	}
 	power, _ := strconv.ParseInt(exponent, 10, 32) // 0 if there is none, and saturated if it is huge
 	return fmt.Sprintf("%se%d", strings.TrimRight(digits, "0"), power+int64(len(digits)-len(fraction)))
-}
-
-// survives reports whether the float would be written as the same number as the text that it came from.
-func survives(text json.Number, number float64) bool {
-	return normalize(strconv.FormatFloat(number, 'e', -1, 64)) == normalize(string(text))
-}
-
-// deeperThan reports whether a parsed value is nested more than this many levels.
-func deeperThan(v any, levels int) (deeper bool) {
-	switch v := v.(type) {
-	case []any:
-		for _, item := range v {
-			deeper = deeper || deeperThan(item, levels-1)
-		}
-	case map[string]any:
-		for _, member := range v {
-			deeper = deeper || deeperThan(member, levels-1)
-		}
-	default:
-		return false
-	}
-	return deeper || levels <= 0
 }

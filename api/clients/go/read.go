@@ -90,11 +90,15 @@ func (r Row) JSON(v any) error { return public(r.decode(v)) }
 
 func (r Row) decode(v any) *Error {
 	if err := decodeJSON(r.Value, v); err != nil {
-		e := errorf(ErrInvalidArgument, "cannot decode the value of %s as JSON: %v", shown(r.Key), err)
-		e.Key, e.cause = r.Key, err
-		return e
+		return undecodable(r.Key, err)
 	}
 	return nil
+}
+
+func undecodable(key string, cause error) *Error {
+	e := errorf(ErrInvalidArgument, "cannot decode the value of %s as JSON: %v", shown(key), cause)
+	e.Key, e.cause = key, cause
+	return e
 }
 
 // A ReadOption chooses the snapshot of a read, count or scan. By default, a read sees every write

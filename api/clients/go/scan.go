@@ -79,8 +79,8 @@ func (db *DB) Clear(ctx context.Context, r Range) (deleted int64, err error) {
 	if r.err == nil && r.start == "" && r.end == "" {
 		return 0, invalid(`the range to clear must not be unbounded; to delete every key, use Between("\x00", "")`)
 	}
-	for {
-		rows, err := db.Scan(ctx, r, Limit(clearBatch), scanOption(func(s *scanOptions) { s.clearing = true })).All()
+	for size := clearBatch; ; {
+		rows, err := db.Scan(ctx, r, Limit(size), scanOption(func(s *scanOptions) { s.clearing = true })).All()
 		if len(rows) == 0 {
 			return deleted, err
 		}
@@ -88,7 +88,10 @@ func (db *DB) Clear(ctx context.Context, r Range) (deleted int64, err error) {
 		for i, row := range rows {
 			ops[i] = Delete(row.Key)
 		}
-		if _, err := db.Commit(ctx, ops...); err != nil {
+		if _, err := db.newWrite(ctx).commit(nil, ops, true); err != nil && err.Reason == "TOO_MANY_ENTRIES" && len(ops) > 1 {
+			size = len(ops) / 2 // The node adds the index entries of documents, which do not fit in one commit.
+			continue
+		} else if err != nil {
 			return deleted, err
 		}
 		deleted, r = deleted+int64(len(rows)), r.After(rows[len(rows)-1].Key)

@@ -140,8 +140,8 @@ func (t *Txn) end() *Error {
 	return t.failure
 }
 
-// exclusively runs one operation of several steps at a time. Two that interleave could both find a
-// unique value free.
+// exclusively runs one operation of several steps at a time. Otherwise one could replace a document
+// between another's check and its write.
 func (t *Txn) exclusively(fn func(*Txn) error) error {
 	count := func(change int) {
 		t.mu.Lock()
@@ -274,8 +274,9 @@ func (t *Txn) exchange(ctx context.Context, last *pb.TransactRequest) (response 
 	return response, nil
 }
 
-// read runs a get or a scan. For a scan it also returns the page's usage, which starts at no rows.
-func (t *Txn) read(ctx context.Context, request *pb.TransactRequest) (*pb.TransactRows, *pb.ScanUse, *Error) {
+// ask runs a get, a scan or a collection call. For a scan it also returns the page's usage, which
+// starts at no rows.
+func (t *Txn) ask(ctx context.Context, request *pb.TransactRequest) (*pb.TransactResponse, *pb.ScanUse, *Error) {
 	t.mu.Lock()
 	t.active++
 	t.mu.Unlock()
@@ -300,5 +301,11 @@ func (t *Txn) read(ctx context.Context, request *pb.TransactRequest) (*pb.Transa
 	if request.GetScan() != nil {
 		t.pages = append(t.pages, use)
 	}
-	return response.GetRows(), use, nil
+	if response.GetDocWrite().GetResult() == pb.CommitResult_COMMIT_RESULT_COMMITTED {
+		if first := request.GetDocWrite().Writes[0]; t.written == "" {
+			t.written = rowKey(first.Collection, first.Key)
+		}
+		t.hasOps = true
+	}
+	return response, use, nil
 }

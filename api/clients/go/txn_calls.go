@@ -88,11 +88,11 @@ func (t *Txn) GetRows(ctx context.Context, keys []string, options ...GetOption) 
 	for _, option := range options {
 		get.ForUpdate = get.ForUpdate || option.forUpdate
 	}
-	rows, _, err := t.read(ctx, &pb.TransactRequest{Request: &pb.TransactRequest_Get{Get: get}})
+	response, _, err := t.ask(ctx, &pb.TransactRequest{Request: &pb.TransactRequest_Get{Get: get}})
 	if err != nil {
 		return nil, err
 	}
-	return toRows(keys, rows.GetRows()), nil
+	return toRows(keys, response.GetRows().GetRows()), nil
 }
 
 // Scan is like DB.Scan. Only the part of the range that you iterate over can cause a conflict.
@@ -130,10 +130,11 @@ func (s *txnScan) fetch(row *Row) (bool, *Error) {
 		if s.left < pageRows {
 			scan.Limit = uint32(s.left)
 		}
-		rows, use, err := s.txn.read(s.ctx, &pb.TransactRequest{Request: &pb.TransactRequest_Scan{Scan: scan}})
+		response, use, err := s.txn.ask(s.ctx, &pb.TransactRequest{Request: &pb.TransactRequest_Scan{Scan: scan}})
 		if err != nil {
 			return false, err
 		}
+		rows := response.GetRows()
 		s.page, s.use, s.left = rows.GetScanned(), use, s.left-uint64(len(rows.GetScanned()))
 		if s.reverse {
 			s.rest.end = string(rows.GetResume())

@@ -281,11 +281,15 @@ export type DocumentKey = Exclude<TupleElement, null>;
 /** Null also matches a missing field. A Date matches its JSON string. */
 export type FieldValue = string | number | bigint | JsonNumber | boolean | Date | null;
 
-export interface FindOptions {
-  /** The lower bound, inclusive, of the field after those whose values are given. */
-  start?: FieldValue;
+type ScalarType = 'string' | 'integer' | 'int64' | 'number' | 'boolean' | 'time';
+/** One field of an index may be an array. */
+export type FieldType = ScalarType | `${ScalarType}[]`;
+
+export interface FindOptions<V = FieldValue> {
+  /** The lower bound, inclusive, of the field after those whose values are given. Without an index, it bounds the key. */
+  start?: V;
   /** Its upper bound, exclusive. */
-  end?: FieldValue;
+  end?: V;
   reverse?: boolean;
   limit?: number;
   /** The `cursor` of the previous page's last document. */
@@ -295,7 +299,39 @@ export interface FindOptions {
 export interface Document<T = Record<string, unknown>> {
   key: DocumentKey;
   value: T;
+  /** Only `find` sets it. */
   cursor: string;
+}
+
+/** Its timestamps are getters, which JSON.stringify and the spread syntax leave out. */
+export interface StoredDocument<T = Record<string, unknown>> extends Document<T> {
+  /** The commit timestamp, for `ifVersion`; 0 for a transaction's own write. */
+  readonly version: bigint;
+  /** 0 = never. */
+  readonly expiresAt: bigint;
+}
+
+/** A write throws ConditionFailed unless these hold for the stored document. */
+export interface DocumentConditions {
+  ifVersion?: bigint;
+  /** Values by path, as in `{ 'address.city': 'Oslo' }`. A missing field equals null. */
+  ifFields?: Record<string, unknown>;
+}
+
+/** A JSON merge patch: objects are merged, null removes a field, and anything else replaces it. */
+export type Patch<T> = { [K in keyof T]?: (T[K] extends readonly unknown[] | Date | JsonNumber ? T[K] : T[K] | Patch<T[K]>) | null };
+
+export interface UpdateOptions extends DocumentConditions {
+  /** Numbers to add after the patch, by path. A missing field counts as 0. */
+  add?: Record<string, number | bigint | JsonNumber>;
+}
+
+export interface Index {
+  name: string;
+  fields: Record<string, FieldType>;
+  unique: boolean;
+  /** All existing documents have been indexed, so `find` accepts it. */
+  ready: boolean;
 }
 
 export interface Problem {
@@ -303,34 +339,57 @@ export interface Problem {
   /** Empty if the value is not a JSON object. */
   indexName: string;
   key: DocumentKey;
+  repaired: boolean;
 }
 
-/** JSON documents of type T. Await every call, even within a transaction. */
-export interface Documents<T, Options = {}> {
-  get(key: DocumentKey, options?: Options): Promise<T | undefined>;
+/** JSON documents of type T. Await every call, even within a transaction. A rejected write leaves a transaction open. */
+export interface Documents<T, Options = {}, Read = Options, Write = Options> {
+  get(key: DocumentKey, options?: Read): Promise<T | undefined>;
+  /** Like `get`, but includes the version and expiry time. */
+  getDocument(key: DocumentKey, options?: Read): Promise<StoredDocument<T> | undefined>;
+  /** Like `get`, for up to 1000 keys at one snapshot. */
+  getMany(keys: readonly DocumentKey[], options?: Read): Promise<(T | undefined)[]>;
+  /** Like `put`, but throws Duplicate, with the reason ALREADY_EXISTS, if the key has a document. */
+  insert(key: DocumentKey, document: T, options?: Write & Expiry): Promise<void>;
+  /** Inserts up to 1000 documents. If one is rejected, none is written. */
+  insertMany(entries: Iterable<readonly [DocumentKey, T]>, options?: Write & Expiry): Promise<void>;
   /** Creates or replaces a document. Throws Duplicate or InvalidArgument, and writes nothing, if an index rejects it. */
-  put(key: DocumentKey, document: T, options?: Options & Expiry): Promise<void>;
+  put(key: DocumentKey, document: T, options?: Write & Expiry & DocumentConditions): Promise<void>;
+  /**
+   * Atomically changes part of a document, and returns the new document. Throws NotFound if there is none, and otherwise as `put` does.
+   * The document keeps its expiry time, unless you give one.
+   */
+  update(key: DocumentKey, patch: Patch<T>, options?: Write & Expiry & UpdateOptions): Promise<T>;
   /** Returns whether the document existed. */
-  delete(key: DocumentKey, options?: Options): Promise<boolean>;
-  /** Returns the documents whose first indexed fields have these values, in index order. */
-  find(index: string, values: readonly FieldValue[], options?: Options & FindOptions): Promise<Document<T>[]>;
+  delete(key: DocumentKey, options?: Write & DocumentConditions): Promise<boolean>;
+  /** Returns the documents whose first indexed fields have these values, in index order, from one snapshot. */
+  find(index: string, values: readonly FieldValue[], options?: Read & FindOptions): Promise<StoredDocument<T>[]>;
+  /** Returns the documents in key order. */
+  find(options?: Read & FindOptions<DocumentKey>): Promise<StoredDocument<T>[]>;
+  /** Counts the documents that `find` would return, without transferring them. */
+  count(index: string, values: readonly FieldValue[], options?: Read & Pick<FindOptions, 'start' | 'end'>): Promise<number>;
+  count(options?: Read & Pick<FindOptions<DocumentKey>, 'start' | 'end'>): Promise<number>;
 }
 
-export interface Collection<T = Record<string, unknown>> extends Documents<T, CallOptions> {
-  /** For scans, counts and watches. Raw writes bypass the indexes. */
+export interface Collection<T = Record<string, unknown>> extends Documents<T, CallOptions, ReadOptions, CallOptions & Pick<CommitOptions, 'note'>> {
+  /** The documents' rows, for scans and watches. */
   readonly documents: Subspace<T>;
   /** Returns the same collection as part of a transaction. */
   within(txn: Transaction): Documents<T>;
   /**
    * Creates an index on fields such as `{ 'address.city': 'string' }`, and waits until it is complete. Returns false if it existed.
-   * After an interruption, call it again. If a document does not fit, the index is dropped again.
+   * After an interruption, call it again. If a document does not fit, the index is dropped again. Each step has its own timeout.
    */
-  createIndex(name: string, fields: Record<string, 'string' | 'integer' | 'number' | 'boolean' | 'time'>,
-    options?: CallOptions & { unique?: boolean }): Promise<boolean>;
+  createIndex(name: string, fields: Record<string, FieldType>, options?: CallOptions & { unique?: boolean }): Promise<boolean>;
   /** Drops an index and deletes its entries. Returns false if there was none. After an interruption, call it again. */
   dropIndex(name: string, options?: CallOptions): Promise<boolean>;
-  /** Compares all documents with the complete indexes, and returns up to 1000 problems. */
-  verify(options?: CallOptions): Promise<Problem[]>;
+  /** Returns the indexes in the order of their creation. */
+  indexes(options?: CallOptions): Promise<Index[]>;
+  /**
+   * Compares all documents with the complete indexes, and returns up to 1000 problems.
+   * `repair` fixes all missing and stale entries and their expiry times, even beyond the problems that it returns.
+   */
+  verify(options?: CallOptions & { repair?: boolean }): Promise<Problem[]>;
 }
 
 export interface Database extends Resource {
@@ -421,7 +480,7 @@ export interface Database extends Resource {
   createKeyspace(options: KeyspaceOptions): Promise<boolean>;
   /** Creates a topic, or returns false if it exists. Applies the given settings in either case. */
   createTopic(name: string, options?: TopicOptions): Promise<boolean>;
-  /** A collection needs no creation. Keep the handle, because it caches the index definitions. */
+  /** A collection needs no creation. */
   collection<T extends object = Record<string, unknown>>(name: string): Collection<T>;
   /**
    * Deletes a topic, or returns false if there is none. Without `force`, it fails if it finds messages.
@@ -629,7 +688,7 @@ export class LightconeError extends Error {
 }
 /** The URL or request is invalid. */
 export class InvalidArgument extends LightconeError {}
-/** The keyspace or the topic does not exist. */
+/** The keyspace, topic or index does not exist, or the document to update. */
 export class NotFound extends LightconeError {}
 /** The certificate or token is missing or rejected, or no node's certificate is trusted. */
 export class Unauthenticated extends LightconeError {}
@@ -642,7 +701,7 @@ export class ConditionFailed extends LightconeError {
 }
 /** Timed out waiting for another owner's lock. */
 export class LockBusy extends ConditionFailed {}
-/** Another document has the same value in a unique index. `field` is the name of the index. */
+/** Another document has the same value in the unique index named by `field` or, with the reason ALREADY_EXISTS, the same key. */
 export class Duplicate extends ConditionFailed {}
 /** Transaction conflicts persisted until the timeout. */
 export class AbortedRetry extends LightconeError {}

@@ -16,6 +16,7 @@ const SAMPLES = {
   sint32: [0, -1, 2 ** 31 - 1, -(2 ** 31)],
   uint64: UNSIGNED,
   fixed64: UNSIGNED,
+  int64: [0n, 1n, -1n, -(2n ** 32n), 2n ** 63n - 1n, -(2n ** 63n)],
   sint64: [0n, -1n, 2n ** 63n - 1n, -(2n ** 63n)],
 };
 

@@ -38,7 +38,7 @@ class SourcesTest(unittest.TestCase):
     def test_both_packages_have_the_same_names(self):
         names = json.loads(run(NODE, "-p", "JSON.stringify(Object.keys(require('lightcone-db')))", cwd=node_project()))
         types = ["Database", "Transaction", "Effect", "Change", "Watch", "Mutation", "Condition", "Row", "Other", "Lock", "Leader",
-                 "Consumer", "Mirror", "Backlog", "DeadLetter", "Version", "Writer", "Problem", "Collection", "Document", "TypedKey"]
+                 "Consumer", "Mirror", "Backlog", "DeadLetter", "Version", "Writer", "Problem", "Index", "Collection", "Document", "TypedKey"]
         self.assertCountEqual(names + types, [re.sub("_(.)", lambda it: it[1].upper(), name) for name in lightcone.__all__])
         (node_project() / "names.cts").write_text(f"import lightcone = require('lightcone-db');\nconst {{ {', '.join(f'{n}: _{n}' for n in names)} }}"
                                                   f" = lightcone;\ntype All = [{', '.join('lightcone.' + name for name in types)}<1>];\n")

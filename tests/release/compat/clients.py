@@ -11,6 +11,9 @@ def function_facts(name: str, function: Any) -> Iterator[str]:
     parameters = inspect.signature(function).parameters.values()
     required = [item.name for item in parameters if item.default is item.empty and item.kind not in (item.VAR_POSITIONAL, item.VAR_KEYWORD)]
     yield f"{name} requires ({', '.join(required)})"
+    positional = [item.name for item in parameters if item.kind in (item.POSITIONAL_ONLY, item.POSITIONAL_OR_KEYWORD)]
+    if required == positional[:len(required)]:  # A call that passes more still works, so an argument may become optional.
+        yield from (f"{name} requires ({', '.join(positional[:count + 1])})" for count in range(len(required), len(positional)))
     for position, item in enumerate(parameters):
         if item.kind not in (item.KEYWORD_ONLY, item.VAR_KEYWORD):
             yield f"{name} argument {position}: {item.name}"

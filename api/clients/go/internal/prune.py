@@ -8,7 +8,7 @@ import sys
 from google.protobuf import descriptor_pb2  # type: ignore[import]
 
 METHODS = {
-    "Data": "Hello Read Scan Count Commit TxnStatus Batch Transact Watch Acquire Observe",
+    "Data": "Hello Read Scan Count Commit TxnStatus Batch Transact Watch Acquire Observe DocGet DocWrite DocFind IndexList IndexChange IndexVerify",
     "Outbox": "Show Subscribe Tally Amend",
     "Admin": "KeyspaceCreate TopicCreate TopicAlter KeyHistory ClusterStatus",
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads, commits, scans and transactions as items of a Batch stream. They behave like their counterparts in `wire`.
+// Reads, commits, collection calls, scans and transactions as items of a Batch stream. They behave like their counterparts in `wire`.
 'use strict';
 const warn = require('./warn.js');
 const { onAbort } = require('./abort.js');
@@ -8,6 +8,7 @@ const { performance } = require('./clock.js');
 const { fromDetail } = require('./errors.js');
 const { waiting } = require('./wire.js');
 
+const UNARY = { Read: 'read', Commit: 'commit', DocGet: 'docGet', DocWrite: 'docWrite', DocFind: 'docFind' }; // fields of BatchItem
 const STEP_REQUESTS = 64; // A node answers no more per item.
 const STEP_BYTES = 1 << 20; // Only a single request can be larger.
 const MARGIN_MIN_MS = 2;
@@ -17,17 +18,14 @@ const MARGIN_MAX_MS = 500;
 const withMargin = (ms) => Math.ceil(ms - Math.min(Math.max(ms / 10, MARGIN_MIN_MS), MARGIN_MAX_MS, ms / 2));
 
 async function unary(stream, link, method, request, options) {
-  const item = newItem(withMargin(options.timeoutMs));
-  item.acceptsParts = method === 'Read';
-  if (method === 'Read') item.read = request;
-  else item.commit = request;
-  const { error, read, commit } = await stream.ask(item, request.length, options);
-  if (error) throw fromDetail(error, link.address);
-  if (read) warn.fromNode(read);
-  return read ?? commit;
+  const kind = UNARY[method];
+  const reply = await stream.ask(newItem(kind, request, withMargin(options.timeoutMs)), request.length, options);
+  if (reply.error) throw kind === 'read' || kind === 'commit' ? fromDetail(reply.error, link.address) : rejection(link, reply.error);
+  if (kind !== 'commit') warn.fromNode(reply[kind]);
+  return reply[kind];
 }
 
-// Behind a proxy, the stream may have reached a node that does not accept scans and transactions as items.
+// Behind a proxy, the stream may have reached a node that accepts only reads and commits as items.
 function rejection(link, detail) {
   if (detail.status !== 'INVALID_ARGUMENT' || detail.field !== 'request') return fromDetail(detail, link.address);
   link.batcher.stop();
@@ -49,9 +47,8 @@ class FirstPage {
   }
 
   async receive(attemptMs, limitMs, deadline = Infinity) {
-    const item = newItem(0);
+    const item = newItem('scan', this.#request, 0);
     let reply;
-    item.scan = this.#request;
     try {
       reply = await this.#stream.ask(item, item.scan.length, waiting(attemptMs, limitMs, deadline, this.#options.signal));
     } finally {
@@ -106,7 +103,6 @@ class Steps {
 
   async #exchange(attemptMs, limitMs) {
     const { timeoutMs, signal } = this.#options;
-    const item = newItem(this.#slot && timeoutMs < Infinity ? Math.ceil(timeoutMs) : 0);
     const requests = [];
     let size = 0;
     for (const request of this.#requests) {
@@ -114,7 +110,7 @@ class Steps {
       requests.push(request);
       size += request.length + 2;
     }
-    item.transact = { id: this.#id, requests };
+    const item = newItem('transact', { id: this.#id, requests }, this.#slot && timeoutMs < Infinity ? Math.ceil(timeoutMs) : 0);
     const slot = this.#slot ?? this.#throttle.skipQueue();
     this.#slot = undefined;
     this.#hasResponded = false;

@@ -25,7 +25,15 @@ const REQUEST = codecOf('BatchRequest');
 const REPLY = codecOf('BatchReply');
 
 // All items have one shape, which V8 encodes faster.
-const newItem = (timeoutMs) => ({ tag: 0, timeoutMs, read: undefined, commit: undefined, scan: undefined, transact: undefined, acceptsParts: false });
+// `kind` names the field that has the request, and the one that the reply must have.
+function newItem(kind, request, timeoutMs) {
+  const item = {
+    kind, tag: 0, timeoutMs, acceptsParts: kind !== 'commit', read: undefined, commit: undefined, scan: undefined, transact: undefined,
+    docGet: undefined, docWrite: undefined, docFind: undefined,
+  };
+  item[kind] = request;
+  return item;
+}
 
 class BatchStream {
   explain; // once the stream has ended, returns the error for a call that needed it
@@ -100,7 +108,7 @@ class BatchStream {
   }
 
   abandon(id) {
-    if (!this.explain) this.#add(Object.assign(newItem(0), { transact: { id, requests: [] } }), 0);
+    if (!this.explain) this.#add(newItem('transact', { id, requests: [] }, 0), 0);
   }
 
   // Fails whatever still waits. Either way of closing also ends the open transactions.
@@ -160,9 +168,7 @@ class BatchStream {
     const waiter = this.#pending.get(Number(reply.tag));
     if (!waiter) return;
     if (!reply.error) {
-      const { read, commit, scan, transact } = waiter.item;
-      const isMatch = (read && reply.read) || (commit && reply.commit) || (scan && reply.scan) || (transact && reply.transact?.responses.length);
-      if (!isMatch) throw new TypeError('a reply does not match its request');
+      if (!reply[waiter.item.kind] || reply.transact?.responses.length === 0) throw new TypeError('a reply does not match its request');
       this.#link.progressAt = now;
       liveness.answered(this.#nodes, this.#link, now - waiter.began);
     }

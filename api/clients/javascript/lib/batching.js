@@ -5,7 +5,7 @@ const { IDLE_MS, BatchStream } = require('./batch_stream.js');
 const { InvalidArgument } = require('./errors.js');
 
 const BUSY_CALLS = new Map([['auto', 32], ['always', 0], ['never', Infinity]]); // Opening a stream costs more than a single call.
-const SIZES_MAX = new Map([['Read', 4096], ['Commit', 4096], ['Scan', 4096], ['Transact', 64 << 10]]);
+const SIZES_MAX = new Map([...['Read', 'Commit', 'Scan', 'DocGet', 'DocWrite', 'DocFind'].map((method) => [method, 4096]), ['Transact', 64 << 10]]);
 
 function batchMode() {
   const mode = process.env.LIGHTCONE_BATCH || 'auto';

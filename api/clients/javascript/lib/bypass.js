@@ -7,13 +7,10 @@ const { shared } = require('./copies.js');
 const { FailedPrecondition } = require('./errors.js');
 const { checkCallback, optionsOf } = require('./options.js');
 
-const IS_TRUSTED = Symbol('trusted');
-
 // A scope is one run of a transaction's function. The work that it starts inherits it, and may outlive it.
 const scopes = shared('scopes', { current: new AsyncLocalStorage(), open: 0 });
 
 async function insideTransaction(fn, txn) {
-  if (fn[IS_TRUSTED]) return fn(txn);
   const scope = { isOpen: true };
   scopes.open += 1;
   try {
@@ -39,7 +36,4 @@ function check(advice = "use the function's txn, or collection.within(txn)") {
     + 'or step outside with outsideTransaction(() => ...)', { reason: 'OUTSIDE_TRANSACTION' });
 }
 
-// Marks a transaction function of this package, which needs no tracking.
-const trusted = (fn) => Object.assign(fn, { [IS_TRUSTED]: true });
-
-module.exports = { check, insideTransaction, outsideTransaction, trusted };
+module.exports = { check, insideTransaction, outsideTransaction };

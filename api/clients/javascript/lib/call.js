@@ -12,13 +12,14 @@ const { performance, runFakeTicks } = require('./clock.js');
 const { greet } = require('./greeting.js');
 
 const HEARTBEAT_MS = 2000; // between two messages of a watch or a subscription, at most
-const READS = ['Read', 'KeyHistory', 'Show']; // unary, with responses that may be large
+const READS = ['Read', 'DocGet', 'DocFind', 'KeyHistory', 'Show']; // unary, with responses that may be large
 const ATTEMPT_MS = 3000; // It doubles each time that it expires.
 const ATTEMPT_MAX_MS = 30000;
 const BYTES_PER_MS = 256; // A large request gets more time, as on a link this slow.
 const PAUSE_MAX_MS = 250;
 const DAY_MS = 86400000;
-const SLOW_METHODS = ['Count', 'KeyspaceCreate', 'TopicDelete']; // Their work is unbounded, so one attempt gets the whole timeout.
+// Their work is unbounded, so one attempt gets the whole timeout.
+const SLOW_METHODS = ['Count', 'KeyspaceCreate', 'TopicDelete', 'IndexChange', 'IndexVerify'];
 const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$/;
 
 function checkCallOptions(options) {
@@ -147,7 +148,7 @@ class Call {
     } catch (error) {
       if (error instanceof DeadlineExceeded && !error.fromNode && link.progressAt > began) this.#overtaken = error;
       const isUnread = error instanceof ResourceExhausted; // a proxy's 413
-      this.isInDoubt ||= ['Commit', 'Acquire'].includes(method) && leavesDoubt(error) && !isUnread;
+      this.isInDoubt ||= ['Commit', 'DocWrite', 'Acquire'].includes(method) && leavesDoubt(error) && !isUnread;
       throw error;
     }
   }

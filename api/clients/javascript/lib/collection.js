@@ -1,89 +1,254 @@
 // SPDX-License-Identifier: Apache-2.0
-// The calls on a collection.
+// The calls on a collection. The node maintains the indexes, so these only build requests and loop over pages.
 'use strict';
-const { trusted } = require('./bypass.js');
-const { Documents } = require('./documents.js');
-const { FailedPrecondition } = require('./errors.js');
-const { Indexer } = require('./indexer.js');
-const { toFields, toPrimary } = require('./indexes.js');
+const outcome = require('./outcome.js');
+const { snapshotOf } = require('./consistency.js');
+const {
+  Document, exists, fromDocKey, homeOf, rejectionOf, toDocKey, toFields, toIndexFields, toIndexedValue, toObject, toWrite, valueOf,
+} = require('./documents.js');
+const { FailedPrecondition, InvalidArgument } = require('./errors.js');
 const { EXPIRY } = require('./mutations.js');
-const { CALL, NO_OPTIONS, checkType, kindOf, optionsOf, pick, toFlag, toInteger } = require('./options.js');
-const { SCAN } = require('./range.js');
-const { EXCLUSIVELY } = require('./transaction.js');
+const { NO_OPTIONS, checkType, isRecord, kindOf, optionsOf, toFlag, toInteger } = require('./options.js');
+const { RANGE, SCAN } = require('./range.js');
+const { Subspace } = require('./subspace.js');
+const { ASK } = require('./transaction.js');
+
+const PAGE_DOCUMENTS = 1000;
+const PROBLEMS_MAX = 1000;
+const CONDITIONS = ['ifVersion', 'ifFields'];
+const PUT = [...EXPIRY, ...CONDITIONS];
+const UPDATE = ['add', ...PUT];
+
+// Allows `find` and `count` without an index. The values are always an array, so that an object or an array from a request cannot widen the query.
+function splitQuery(name, args) {
+  if (args.length === 0 || (args.length === 1 && isRecord(args[0]))) return ['', [], args];
+  const [index, values, ...rest] = args;
+  if (checkType(index, 'string', 'the index') === '') throw new InvalidArgument('the name of an index must not be empty; leave it out for key order');
+  if (!Array.isArray(values)) throw new TypeError(`${name} expects an array of values, as in ${name}('email', [email]), not ${kindOf(values)}`);
+  return [index, values, rest];
+}
+
+function toBound(index, value, exclusive) {
+  if (value == null) return undefined;
+  return index === '' ? { key: toDocKey(value), exclusive } : { json: toIndexedValue(index, value), exclusive };
+}
 
 class Collection {
-  #documents;
+  #name;
+  #calls;
   #txn;
 
-  constructor(documents, txn) {
-    this.documents = documents.space;
-    this.#documents = documents;
+  // `calls` has the Database's `reading` and `writing`, which return a call and its options.
+  constructor(name, calls, documents = new Subspace(checkType(name, 'string', 'the name'), 'doc'), txn = undefined) {
+    this.documents = documents;
+    this.#name = name;
+    this.#calls = calls;
     this.#txn = txn;
   }
 
-  static open(db, name) {
-    return new Collection(new Documents(db, checkType(name, 'string', 'the name')));
-  }
-
   within(txn) {
-    if (!txn?.[EXCLUSIVELY]) throw new TypeError(`expected the argument of a transaction's function, not ${kindOf(txn)}`);
-    return new Collection(this.#documents, txn);
+    if (!txn?.[ASK]) throw new TypeError(`expected the argument of a transaction's function, not ${kindOf(txn)}`);
+    return new Collection(this.#name, this.#calls, this.documents, txn);
   }
 
-  // Returns a method's own options, and those for the database. A transaction has the latter already.
-  #options(name, rest, own = []) {
-    const options = optionsOf(`collection.${name}`, rest, this.#txn ? own : [...own, ...CALL]);
-    return [pick(options, own), CALL.some((it) => options[it] !== undefined) ? pick(options, CALL) : NO_OPTIONS];
+  // A transaction has no call of its own, and takes only the options in `own`.
+  #reading(name, rest, own) {
+    return this.#txn ? [undefined, optionsOf(name, rest, own)] : this.#calls.reading(name, rest, own);
   }
 
-  #transact(call, work) {
-    return this.#txn ? this.#txn[EXCLUSIVELY](() => work(this.#txn)) : this.#documents.db.transact(trusted(work), call);
+  #writing(name, rest, own) {
+    return this.#txn ? [undefined, optionsOf(name, rest, own)] : this.#calls.writing(name, rest, rest.length > 0 ? [...own, 'note'] : own);
+  }
+
+  // Returns the fields that all reads have.
+  #readRequest(call, options) {
+    const hlc = call?.nodes.newest;
+    const request = { keyspace: call?.keyspace, collection: this.#name, hlc };
+    return call && options !== NO_OPTIONS ? Object.assign(request, snapshotOf(options, hlc)) : request;
+  }
+
+  async #get(name, keys, rest, convert) {
+    const [call, options] = this.#reading(name, rest);
+    const request = this.#readRequest(call, options);
+    request.keys = Array.from(keys, toDocKey);
+    if (request.keys.length === 0) return [];
+    const { header, documents } = await (call ? call.ask('DocGet', request) : this.#txn[ASK]('docGet', request));
+    call?.nodes.observe(header.certificate?.timestamp ?? 0n);
+    return documents.map((it) => (exists(it) ? convert(this.#name, it) : undefined));
   }
 
   async get(key, ...rest) {
-    const [[, call], stored] = [this.#options('get', rest), this.#documents.keyOf(toPrimary(key))];
-    return this.#txn ? this.#transact(call, (txn) => txn.getJson(stored)) : this.#documents.db.getJson(stored, call);
+    return (await this.#get('collection.get', [key], rest, valueOf))[0];
+  }
+
+  async getDocument(key, ...rest) {
+    return (await this.#get('collection.getDocument', [key], rest, (name, message) => new Document(name, message)))[0];
+  }
+
+  async getMany(keys, ...rest) {
+    if (!Array.isArray(keys)) throw new TypeError('the keys must be an array');
+    return this.#get('collection.getMany', keys, rest, valueOf);
+  }
+
+  // Returns the call and the request of `find` or `count`, and the options.
+  #query(name, args, own) {
+    const [index, values, rest] = splitQuery(name, args);
+    const [call, options] = this.#reading(name, rest, own);
+    const request = this.#readRequest(call, options);
+    request.index = index;
+    request.values = Array.from(values, (value) => toIndexedValue(index, value));
+    request.lower = toBound(index, options.start, false);
+    request.upper = toBound(index, options.end, true);
+    return [call, request, options];
+  }
+
+  #page(call, request) {
+    return call ? call.ask('DocFind', request) : this.#txn[ASK]('docFind', request);
+  }
+
+  // Points the request at the next page of the same snapshot. Returns false if there is none.
+  static #advance(call, request, { resume, snapshot }) {
+    call?.nodes.observe(snapshot);
+    if (resume === '') return false;
+    request.after = resume;
+    if (call) Object.assign(request, { consistency: 'CONSISTENCY_AT', at: snapshot, atLeast: 0n, maxStalenessUs: 0 });
+    if (call && !call.isStrict) call.renew();
+    return true;
+  }
+
+  async find(...args) {
+    const [call, request, { reverse, limit = Infinity, after }] = this.#query('collection.find', args, SCAN);
+    if (limit !== Infinity) toInteger(limit, 'limit', 1);
+    request.reverse = toFlag(reverse, 'reverse');
+    request.after = checkType(after ?? '', 'string', 'after');
+    for (const found = []; ;) {
+      request.limit = Math.min(limit - found.length, PAGE_DOCUMENTS);
+      const page = await this.#page(call, request);
+      for (const message of page.documents) found.push(new Document(this.#name, message));
+      if (!Collection.#advance(call, request, page) || found.length >= limit) return found;
+    }
+  }
+
+  async count(...args) {
+    const [call, request] = this.#query('collection.count', args, RANGE);
+    request.countOnly = true;
+    for (let count = 0; ;) {
+      const page = await this.#page(call, request);
+      count += Number(page.count);
+      if (!Collection.#advance(call, request, page)) return count;
+    }
+  }
+
+  // Returns the document that the first write asks for, if it does.
+  async #write(call, { note = '' }, writes) {
+    const request = call
+      ? { keyspace: call.keyspace, txnId: outcome.newTxnId(), writes, hlc: call.nodes.newest, note: checkType(note, 'string', 'note') } : { writes };
+    const { result, rejection, documents } = await (call ? outcome.writeDocuments(call, request) : this.#txn[ASK]('docWrite', request));
+    if (result !== outcome.COMMITTED) throw rejectionOf(rejection, writes);
+    if (!writes[0].returnsDocument) return undefined;
+    try {
+      return valueOf(this.#name, documents[0]);
+    } catch (cause) {
+      throw call ? outcome.resultLost(call, 'update', request.txnId, homeOf(request), cause) : cause;
+    }
+  }
+
+  #toInsert(key, document, options) {
+    const write = toWrite(this.#name, key, options);
+    write.insert = toObject(document);
+    return write;
+  }
+
+  async insert(key, document, ...rest) {
+    const [call, options] = this.#writing('collection.insert', rest, EXPIRY);
+    await this.#write(call, options, [this.#toInsert(key, document, options)]);
+  }
+
+  async insertMany(entries, ...rest) {
+    const [call, options] = this.#writing('collection.insertMany', rest, EXPIRY);
+    if (!entries?.[Symbol.iterator]) throw new TypeError(`insertMany expects [key, document] pairs or a Map, not ${kindOf(entries)}`);
+    const writes = Array.from(entries, ([key, document]) => this.#toInsert(key, document, options));
+    if (writes.length > 0) await this.#write(call, options, writes);
   }
 
   async put(key, document, ...rest) {
-    const [expiry, call] = this.#options('put', rest, EXPIRY);
-    const [primary, prepared] = [toPrimary(key), Documents.prepare(document, expiry)];
-    if (!this.#txn && await this.#documents.insert(primary, prepared, call)) return;
-    await this.#transact(call, (txn) => this.#documents.replace(txn, primary, prepared));
+    const [call, options] = this.#writing('collection.put', rest, PUT);
+    const write = toWrite(this.#name, key, options);
+    write.put = toObject(document);
+    await this.#write(call, options, [write]);
+  }
+
+  async update(key, patch, ...rest) {
+    const [call, options] = this.#writing('collection.update', rest, UPDATE);
+    const write = toWrite(this.#name, key, options);
+    write.update = { patch: toObject(patch, 'a patch'), add: toFields(options.add, 'add') };
+    write.returnsDocument = true;
+    return await this.#write(call, options, [write]);
   }
 
   async delete(key, ...rest) {
-    const [[, call], primary] = [this.#options('delete', rest), toPrimary(key)];
-    return this.#transact(call, (txn) => this.#documents.replace(txn, primary));
+    const [call, options] = this.#writing('collection.delete', rest, CONDITIONS);
+    const write = toWrite(this.#name, key, options);
+    write.delete = true;
+    try {
+      await this.#write(call, options, [write]);
+      return true;
+    } catch (error) {
+      if (error?.reason === 'NOT_FOUND' && !error.fromNode) return false;
+      throw error;
+    }
   }
 
-  // The values are always an array, so that an object or an array from a request cannot widen the query.
-  async find(index, list, ...rest) {
-    if (!Array.isArray(list)) throw new TypeError(`find expects an array of values, as in find('email', [email]), not ${kindOf(list)}`);
-    const [values, [query, call]] = [[...list], this.#options('find', rest, SCAN)];
-    toFlag(query.reverse, 'reverse');
-    if (query.limit !== Infinity) toInteger(query.limit, 'limit', 1);
-    const isLookup = !this.#txn && query.start == null && query.end == null && query.after == null;
-    const found = isLookup ? await this.#documents.lookUp(index, values, call) : undefined;
-    return found ?? this.#transact(call, (txn) => this.#documents.search(txn, index, values, query));
+  #checkUnbound() {
+    if (this.#txn) throw new FailedPrecondition('indexes cannot be listed, created, dropped or verified within a transaction');
   }
 
-  #indexer(call) {
-    if (this.#txn) throw new FailedPrecondition('indexes cannot be created, dropped or verified within a transaction');
-    return new Indexer(this.#documents, call);
+  #indexCall(name, rest, own) {
+    this.#checkUnbound();
+    return this.#calls.writing(name, rest, own);
+  }
+
+  // Each step has its own timeout.
+  async #step(call, method, fields) {
+    call.renew();
+    const response = await call.ask(method, { keyspace: call.keyspace, collection: this.#name, hlc: call.nodes.newest, ...fields });
+    call.nodes.observe(response.header?.certificate?.timestamp ?? 0n);
+    return response;
+  }
+
+  async #change(call, change) {
+    for (let step, hasChanged = false; ;) {
+      step = await this.#step(call, 'IndexChange', { ...change, indexId: step?.indexId });
+      hasChanged ||= step.changed;
+      if (step.done) return hasChanged;
+    }
   }
 
   async createIndex(name, fields, ...rest) {
-    const [{ unique }, call] = this.#options('createIndex', rest, ['unique']);
-    return this.#indexer(call).create(name, toFields(fields), toFlag(unique, 'unique'));
+    const [call, { unique }] = this.#indexCall('collection.createIndex', rest, ['unique']);
+    const create = { name: checkType(name, 'string', 'the name of an index'), fields: toIndexFields(fields), unique: toFlag(unique, 'unique') };
+    return this.#change(call, { create });
   }
 
   async dropIndex(name, ...rest) {
-    return this.#indexer(this.#options('dropIndex', rest)[1]).drop(name);
+    return this.#change(this.#indexCall('collection.dropIndex', rest)[0], { drop: checkType(name, 'string', 'the name of an index') });
+  }
+
+  async indexes(...rest) {
+    const { indexes } = await this.#step(this.#indexCall('collection.indexes', rest)[0], 'IndexList');
+    return indexes.map((index) => ({ ...index, fields: Object.fromEntries(index.fields.map(({ path, type }) => [path, type])) }));
   }
 
   async verify(...rest) {
-    return this.#indexer(this.#options('verify', rest)[1]).verify();
+    const [call, options] = this.#indexCall('collection.verify', rest, ['repair']);
+    const repair = toFlag(options.repair, 'repair');
+    for (let step, problems = []; ;) {
+      step = await this.#step(call, 'IndexVerify', { repair, after: step?.resume });
+      for (const { kind, index, key, repaired } of step.problems.slice(0, PROBLEMS_MAX - problems.length)) {
+        problems.push({ kind, indexName: index, key: fromDocKey(key), repaired });
+      }
+      if (step.resume === '' || (problems.length === PROBLEMS_MAX && !repair)) return problems;
+    }
   }
 }
 

@@ -91,7 +91,7 @@ class Database {
 
   // A read of a past or stale snapshot cannot be mistaken for part of a transaction.
   #reading(name, rest, known = []) {
-    const [call, options] = this.#call(name, rest, [...known, ...SNAPSHOT]);
+    const [call, options] = this.#call(name, rest, rest.length === 0 ? known : [...known, ...SNAPSHOT]);
     if (!options.at && options.maxStalenessMs === undefined && options.consistency !== 'any') bypass.check();
     return [call, options];
   }
@@ -253,7 +253,7 @@ class Database {
 
   collection(name, ...rest) {
     optionsOf('collection', rest);
-    return Collection.open(this, name);
+    return new Collection(name, { reading: this.#reading.bind(this), writing: this.#writing.bind(this) });
   }
 
   async settle(txnId, key, ...rest) {

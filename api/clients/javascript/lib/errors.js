@@ -106,11 +106,11 @@ function named(key) {
 }
 
 function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId, homes, action, retry, reason }, address) {
-  const Kind = BY_STATUS.get(status) ?? LightconeError;
+  const Kind = reason === 'DUPLICATE' ? Duplicate : BY_STATUS.get(status) ?? LightconeError;
   const subject = field === 'key' && key.length > 0 ? named(key) : field;
   const text = message.includes(subject) ? message : `${subject}: ${message}`;
   const fields = { status, address, key, txnId, field, limit: Number(limit), retryAfterMs, reason, fromNode: true, ...(homes?.length > 0 && { homes }) };
-  const error = new Kind(text, fields);
+  const error = new Kind(text, Kind === Duplicate ? { ...fields, status: Kind.status } : fields);
   details.set(error, { action, retry });
   return error;
 }

@@ -9,6 +9,7 @@ const { kindOf } = require('./options.js');
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const SURROGATE = /\p{Surrogate}/u;
+const PLAIN_LEVELS = 16; // Deeper values, and cycles, take the slow path.
 
 // Before Node.js 22, JSON gives no access to the text of a number, so a marked string stands in for it.
 const MARK = randomUUID();
@@ -38,7 +39,23 @@ function replace(name, value) {
   return Number.isInteger(value) && !Number.isSafeInteger(value) ? MARK + value.toExponential() : value;
 }
 
+// Returns whether `replace` would leave all of a value as it is, apart from checking its strings. That function makes JSON.stringify much slower.
+function isPlain(value, levels) {
+  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER;
+  if (typeof value !== 'object' || value === null) return typeof value === 'string' || typeof value === 'boolean' || value === null;
+  if (levels === 0 || value.toJSON !== undefined) return false;
+  if (Array.isArray(value)) {
+    for (let i = 0; i < value.length; i += 1) if (!isPlain(value[i], levels - 1)) return false;
+    return true;
+  }
+  if (Object.getPrototypeOf(value) !== Object.prototype || Symbol.toStringTag in value) return false;
+  for (const name in value) if (!isPlain(value[name], levels - 1)) return false;
+  return true;
+}
+
 function encode(value) {
+  const plain = isPlain(value, PLAIN_LEVELS) && JSON.stringify(value);
+  if (plain && !plain.includes('\\ud')) return plain; // Only an unpaired surrogate is escaped like that.
   const text = JSON.stringify(value, replace);
   if (text === undefined) throw new TypeError(`the value cannot be stored as JSON: it is of type ${kindOf(value)}`);
   return text.includes(MARK) ? text.replace(STAND_INS, '$1') : text;
@@ -53,11 +70,15 @@ function parse(text) {
   return JSON.parse(marked, (_, it) => (typeof it === 'string' && it.startsWith(MARK) ? parseNumber(it.slice(MARK.length)) : it));
 }
 
+function notJson(key, cause) {
+  return new InvalidArgument(`the value${key ? ` of ${named(key)}` : ''} is not JSON: ${cause.message}`, { cause, ...(key && { key }) });
+}
+
 function decode(value, key) {
   try {
     return value === undefined ? undefined : parse(UTF8.decode(value));
   } catch (cause) {
-    throw new InvalidArgument(`the value${key ? ` of ${named(key)}` : ''} is not JSON: ${cause.message}`, { cause, ...(key && { key }) });
+    throw notJson(key, cause);
   }
 }
 
@@ -70,4 +91,4 @@ const TO_JSON = {
 // JSON.stringify rejects a BigInt, so the object's timestamps become decimal strings.
 const serializable = (object) => Object.defineProperty(object, 'toJSON', TO_JSON);
 
-module.exports = { encode, decode, parse, serializable };
+module.exports = { encode, decode, notJson, parse, serializable };

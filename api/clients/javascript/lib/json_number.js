@@ -51,4 +51,4 @@ function parseNumber(text) {
   return survives(text) ? Number(text) : new JsonNumber(text);
 }
 
-module.exports = { JsonNumber, parseNumber, survives };
+module.exports = { JsonNumber, parseNumber };

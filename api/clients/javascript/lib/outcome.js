@@ -2,6 +2,7 @@
 // Commits, and what became of one whose answer was lost.
 'use strict';
 const { randomFillSync } = require('node:crypto');
+const documents = require('./documents.js');
 const warn = require('./warn.js');
 const wire = require('./wire.js');
 const { isSettled } = require('./call.js');
@@ -30,6 +31,13 @@ function unknown({ fullName: keyspace }, txnId, key, cause) {
   return Object.assign(new UnknownOutcome(`${message}: ${cause?.message ?? String(cause)}`, { keyspace, key, txnId, cause }), { address: cause?.address ?? '' });
 }
 
+// Any other class would promise that nothing was written.
+function resultLost({ fullName: keyspace }, what, txnId, key, cause) {
+  return new UnknownOutcome(`the ${what} was applied, but its result could not be retrieved`, { keyspace, key, txnId, cause });
+}
+
+const methodOf = (request) => (request.writes ? 'DocWrite' : 'Commit');
+
 // Returns the outcome of a transaction. One that has none is aborted permanently, even if a request is still in flight.
 async function settle(call, txnId, key) {
   const request = { keyspace: call.keyspace, txnId, key, settle: true };
@@ -48,7 +56,8 @@ async function settle(call, txnId, key) {
 // Its `request` returns the whole outcome. TxnStatus also works if the request itself cannot get through.
 async function resolve(call, txnId, key, request) {
   const sequel = Object.assign(call.sequel(), { goesFirst: true, mayBatch: false });
-  const whole = request && await sequel.once('Commit', wire.encode('Commit', sequel.addressed({ ...request, settle: true }))).catch(() => {});
+  const method = request && methodOf(request);
+  const whole = request && await sequel.once(method, wire.encode(method, sequel.addressed({ ...request, settle: true }))).catch(() => {});
   return whole || settle(sequel, txnId, key).catch((error) => { throw unknown(call, txnId, key, error); });
 }
 
@@ -80,16 +89,18 @@ function timestampOf(call, outcome, request) {
   throw new FailedPrecondition('the commit was rejected: a key holds a value of another type, or a range delete covers too many keys');
 }
 
-// Repeats a commit under its id until a node reports the outcome. Settling uses up the id, so it comes last.
+// Returns the outcome of a write whose retries have ended with this error, or throws. Settling uses up the id, so it comes last.
+async function conclude(call, error, request, home, maySettle) {
+  if (!call.isInDoubt || (isSettled(error) && error.txnId.equals(request.txnId))) throw error;
+  if (!maySettle) throw unknown(call, request.txnId, home, error);
+  const resolved = await resolve(call, request.txnId, home, request);
+  if (resolved.result === ABORTED) throw withoutDoubt(error);
+  return resolved;
+}
+
+// Repeats a commit under its id until a node reports the outcome.
 async function send(call, request, maySettle) {
-  const outcome = await call.ask('Commit', request).catch(async (error) => {
-    if (!call.isInDoubt || (isSettled(error) && error.txnId.equals(request.txnId))) throw error;
-    const home = homeOf(request.mutations, request.conditions);
-    if (!maySettle) throw unknown(call, request.txnId, home, error);
-    const resolved = await resolve(call, request.txnId, home, request);
-    if (resolved.result === ABORTED) throw withoutDoubt(error);
-    return resolved;
-  });
+  const outcome = await call.ask('Commit', request).catch((error) => conclude(call, error, request, homeOf(request.mutations, request.conditions), maySettle));
   warn.fromNode(outcome, request.mutations);
   return outcome;
 }
@@ -102,13 +113,23 @@ async function commit(call, request, maySettle) {
 async function increment(call, request, maySettle) {
   const outcome = await send(call, request, maySettle);
   timestampOf(call, outcome, request);
-  const lost = (cause) => { // Any other class would promise that nothing was written.
-    const fields = { keyspace: call.fullName, key: keyOf(request.mutations[0]), txnId: request.txnId, cause };
-    throw new UnknownOutcome('the increment was applied, but its result could not be retrieved', fields);
-  };
+  const lost = (cause) => { throw resultLost(call, 'increment', request.txnId, keyOf(request.mutations[0]), cause); };
   // TxnStatus returns no values. Resending the commit returns them without applying it again.
   const { counters: [counter] } = outcome.counters ? outcome : await call.sequel().ask('Commit', request).catch(lost);
   return counter ? counter.value : lost();
+}
+
+// Like `commit`, but returns the whole response, even with a rejection.
+async function writeDocuments(call, request) {
+  let response;
+  try {
+    response = await call.ask('DocWrite', request);
+  } catch (error) {
+    const resolved = await conclude(call, error, request, documents.homeOf(request), true);
+    response = resolved.documents ? resolved : await call.sequel().ask('DocWrite', request).catch(() => resolved); // as in `increment`
+  }
+  call.nodes.observe(response.timestamp);
+  return response;
 }
 
 // Starts with the time, because nodes store outcomes in ID order.
@@ -131,4 +152,6 @@ function isLateRetry(txnId) {
   return id.readUInt16BE(TIME_BYTES) === GENERATED && id.readUIntBE(0, TIME_BYTES) + DAY_MS < Date.now();
 }
 
-module.exports = { COMMITTED, ABORTED, newTxnId, isLateRetry, homeOf, unknown, settle, resolve, withoutDoubt, timestampOf, commit, increment };
+module.exports = {
+  COMMITTED, ABORTED, newTxnId, isLateRetry, homeOf, unknown, resultLost, settle, resolve, withoutDoubt, timestampOf, commit, increment, writeDocuments,
+};

@@ -73,6 +73,10 @@ class Reader {
     return this.#varint().getBigUint64(0, true);
   }
 
+  int64() {
+    return this.#varint().getBigInt64(0, true);
+  }
+
   sint32() {
     return Number(this.sint64());
   }
@@ -177,11 +181,15 @@ class Writer {
   }
 
   uint64(value) {
-    if (typeof value === 'number' && value < 2 ** 32) return this.uint32(value);
+    if (typeof value === 'number' && value >= 0 && value < 2 ** 32) return this.uint32(value);
     let rest = BigInt.asUintN(64, BigInt(value));
     this.#reserve(10);
     for (; rest >= 128n; rest >>= 7n) this.#data[this.#at++] = Number(rest & 127n) | 128;
     return this.#put(Number(rest));
+  }
+
+  int64(value) {
+    this.uint64(value);
   }
 
   sint32(value) {
@@ -231,7 +239,8 @@ class Writer {
     const start = this.open();
     let size = 0;
     this.#reserve(3 * text.length);
-    for (; size < text.length && text.charCodeAt(size) < 128; size += 1) this.#data[start + size] = text.charCodeAt(size);
+    const looped = text.length > SHORT ? 0 : text.length;
+    for (; size < looped && text.charCodeAt(size) < 128; size += 1) this.#data[start + size] = text.charCodeAt(size);
     this.#at += size === text.length ? size : this.#data.write(text, start);
     this.close(start);
   }

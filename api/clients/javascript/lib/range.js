@@ -73,4 +73,4 @@ class Cursor {
   }
 }
 
-module.exports = { KEY_MAX, RANGE, SCAN, Cursor, isEmpty, keyAfter, rangeOf, rangeOfKey };
+module.exports = { RANGE, SCAN, Cursor, isEmpty, keyAfter, rangeOf, rangeOfKey };

@@ -2,6 +2,7 @@
 // Interactive transactions: one stream a try, and the loop that tries again.
 'use strict';
 const bypass = require('./bypass.js');
+const documents = require('./documents.js');
 const json = require('./json.js');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
@@ -16,7 +17,7 @@ const { Cursor, RANGE, SCAN } = require('./range.js');
 const { pairOf, rowsOf, valuesOf } = require('./row.js');
 const { toKey, toKeys } = require('./values.js');
 
-const EXCLUSIVELY = symbolOf('exclusively'); // for collections, which may come from another copy of the package
+const ASK = symbolOf('ask'); // for collections, which may come from another copy of the package
 const UNSENT_BYTES_MAX = 1 << 20;
 const UNSENT_MAX = 1000;
 const GET_KEYS_MAX = 1000;
@@ -53,7 +54,6 @@ class Attempt {
   #isUnfinished = false; // that mistake was made in time to roll back
   #isOver = false;
   #queue = Promise.resolve(); // Batches take turns.
-  #turn = Promise.resolve(); // So do the callers of `exclusively`.
   #batch; // the requests of the next round trip, and a promise of their responses
   #unsent = [];
   #unsentBytes = 0;
@@ -119,7 +119,7 @@ class Attempt {
   async #read(responses, request) {
     this.#readers += 1;
     try {
-      return (await responses).get(request).rows;
+      return (await responses).get(request);
     } finally {
       this.#readers -= 1;
     }
@@ -135,20 +135,15 @@ class Attempt {
     const request = requests.at(-1);
     const offset = request.get.keys.length;
     for (const key of keys) request.get.keys.push(key);
-    return (await this.#read(responses, request)).rows.slice(offset, offset + keys.length);
+    return (await this.#read(responses, request)).rows.rows.slice(offset, offset + keys.length);
   }
 
-  // Runs one operation of several steps at a time. Two that interleave could both find a unique value free.
-  async exclusively(work) {
+  // `kind` is docGet, docWrite or docFind.
+  async askCollection(kind, request) {
     this.#checkOpen();
-    const result = this.#turn.then(work);
-    this.#turn = result.catch(() => {});
-    this.#readers += 1;
-    try {
-      return await result;
-    } finally {
-      this.#readers -= 1;
-    }
+    const { requests, responses } = this.#openBatch();
+    requests.push({ [kind]: request });
+    return (await this.#read(responses, requests.at(-1)))[kind];
   }
 
   // Yields single rows, or with `byPage` arrays of [key, value].
@@ -160,7 +155,7 @@ class Attempt {
       this.#used.set(number, 0);
       const { requests, responses } = this.#openBatch();
       requests.push({ scan: { ...cursor.range, limit: Math.min(cursor.left, PAGE_ROWS) } });
-      const page = await this.#read(responses, requests.at(-1));
+      const { rows: page } = await this.#read(responses, requests.at(-1));
       cursor.advance(page.scanned.length, page);
       const { scanned } = page;
       for (let seen = 0; seen < scanned.length;) {
@@ -206,6 +201,9 @@ class Attempt {
       const response = await this.#stream.receive(this.#call.attemptMs(now), this.#call.limit(now));
       if (response.error) throw fromDetail(response.error, this.#stream.link.address);
       if (response.begun) Object.assign(this.#tries, { begin: this.#tries.begin ?? response.begun.begin, retry: response.begun.retry });
+      if (response.docWrite?.result === outcome.COMMITTED && !this.firsts.has('docWrite')) {
+        this.firsts.set('docWrite', { put: { key: documents.homeOf(request.docWrite) } });
+      }
       this.#call.nodes.observe(response.rows?.snapshot ?? 0n);
       responses.set(request, response);
     }
@@ -246,8 +244,8 @@ class Transaction {
     this.#attempt = attempt;
   }
 
-  [EXCLUSIVELY](work) {
-    return this.#attempt.exclusively(work);
+  [ASK](kind, request) {
+    return this.#attempt.askCollection(kind, request);
   }
 
   async #read(name, keys, rest, convert = valuesOf) {
@@ -378,4 +376,4 @@ async function run(call, fn, conditions, note) {
   }
 }
 
-module.exports = { EXCLUSIVELY, run };
+module.exports = { ASK, run };

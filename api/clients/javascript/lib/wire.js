@@ -13,6 +13,8 @@ const MESSAGE_MAX = 17 << 20; // A node's gRPC refuses more without a detail, wh
 const GRACE_MS = 10; // After a blocked event loop, timers fire before the messages that arrived meanwhile are read.
 const PROXY_LIMIT = 1 << 20; // nginx's default. Once a response has begun, it resets the stream instead of sending 413.
 const TOO_LARGE = /http.*status\D{0,8}413\b/i;
+const IDEMPOTENT = ['Amend', 'IndexChange', 'IndexVerify']; // and the Admin methods
+const COLLECTION_METHOD = /^(Doc|Index)/;
 const DETAIL = codecOf('ErrorDetail');
 const same = (bytes) => bytes;
 
@@ -70,7 +72,7 @@ function translate(nodes, link, method, error, signal) {
   if (detail) {
     const fields = DETAIL.decode(detail);
     // A node cannot know that this package repeats only idempotent changes.
-    if ((isAdmin(method) || method === 'Amend') && fields.action === 'ACTION_GIVE_UP') delete fields.action;
+    if ((isAdmin(method) || IDEMPOTENT.includes(method)) && fields.action === 'ACTION_GIVE_UP') delete fields.action;
     const reported = fromDetail(fields, link.address);
     if (reported.reason === 'WRONG_CLUSTER') nodes.cluster.foreign.add(link.address);
     return reported;
@@ -79,6 +81,10 @@ function translate(nodes, link, method, error, signal) {
   if (error.code === grpc.status.CANCELLED && signal?.aborted) return new Cancelled('the call was aborted', { address: link.address });
   if (link.abandoned) return new Unavailable(link.abandoned, { address: link.address });
   if (error.code === grpc.status.UNIMPLEMENTED && method === 'Hello') return new NotSupported(error.details, { address: link.address });
+  if (error.code === grpc.status.UNIMPLEMENTED && COLLECTION_METHOD.test(method)) {
+    const message = 'this node has no collection calls; upgrade all nodes, then run `lightcone cluster upgrade`';
+    return new NotSupported(message, { address: link.address, fromNode: true });
+  }
   if (TOO_LARGE.test(error.details)) {
     const message = "a proxy rejected the request as too large (HTTP status 413); raise its limit, such as nginx's client_max_body_size";
     return new ResourceExhausted(message, { address: link.address });

@@ -3,9 +3,8 @@
 from . import aio as aio  # noqa: F401
 from .backlog import Backlog, DeadLetter
 from .bypass import outside_transaction
-from .collection import Problem
 from .database import Collection, Consumer, Database, Mirror, connect
-from .documents import Document
+from .documents import Document, Index, Problem
 from .effects import Effect
 from .errors import (AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, Duplicate, FailedPrecondition, InvalidArgument,
                      LightconeError, LockBusy, NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, SnapshotTooOld,
@@ -32,7 +31,7 @@ __all__ = [
     "Mutation", "put", "delete", "delete_range", "delete_prefix", "add", "set_counter", "add_element", "remove_element", "emit", "consume",
     "Condition", "exists", "absent", "equals", "version_equals", "pack", "unpack", "Missing", "Other", "elements",
     "put_json", "Subspace", "TypedKey", "Backlog", "DeadLetter", "Version", "Writer", "Collection", "Document", "Problem", "Duplicate",
-    "outside_transaction", "JsonNumber",
+    "outside_transaction", "JsonNumber", "Index",
     "LightconeError", "AbortedRetry", "Cancelled", "ClockAhead", "ConditionFailed", "DeadlineExceeded", "FailedPrecondition", "InvalidArgument",
     "NoSpace", "NotFound", "NotSupported", "Overloaded", "PermissionDenied", "ResourceExhausted", "SnapshotTooOld", "Unauthenticated", "Unavailable",
     "UnknownOutcome",

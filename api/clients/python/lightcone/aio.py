@@ -11,7 +11,7 @@ from typing import Any, Concatenate, TypeVar, cast, overload
 from . import lightcone_pb2 as pb
 from .attempt import Attempt
 from .client import BaseDatabase, Client
-from .collection import BaseCollection, Indexer
+from .collection import BaseCollection, Documents
 from .cursor import Cursor
 from .effects import Effect
 from .expiry import Duration
@@ -157,13 +157,20 @@ class Transaction(BaseTransaction):
 class Collection(BaseCollection):
     __doc__ = BaseCollection.__doc__
 
-    get = _read(Indexer.get)
-    put = _read(Indexer.put)
-    delete = _read(Indexer.delete)
-    find = _read(Indexer.find)
-    create_index = awaitable(Indexer.create_index)
-    drop_index = awaitable(Indexer.drop_index)
-    verify = awaitable(Indexer.verify)
+    get = _read(Documents.get)
+    get_document = _read(Documents.get_document)
+    get_many = _read(Documents.get_many)
+    find = _read(Documents.find)
+    count = _read(Documents.count)
+    insert = _read(Documents.insert)
+    insert_many = _read(Documents.insert_many)
+    put = _read(Documents.put)
+    update = _read(Documents.update)
+    delete = _read(Documents.delete)
+    create_index = awaitable(Documents.create_index)
+    drop_index = awaitable(Documents.drop_index)
+    indexes = awaitable(Documents.indexes)
+    verify = awaitable(Documents.verify)
 
 
 class Consumer(_Closing, AsyncIterator[Effect]):
@@ -247,7 +254,7 @@ class Database(_Closing, BaseDatabase):
 
     def collection(self, name: str) -> Collection:
         """Like `lightcone.Database.collection`. Await all its calls, even the writes within a transaction."""
-        return Collection(Indexer(self._core, name, lambda coroutine: coroutine))
+        return Collection(Documents(self._core, name))
 
     close = awaitable(Client.close)
     home = awaitable(Client.home)

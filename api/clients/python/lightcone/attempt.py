@@ -6,7 +6,7 @@ import itertools
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
 from typing import Any, Generic, NamedTuple
 
-from . import batched, fork, json_values, warn, wire
+from . import batched, documents, fork, json_values, warn, wire
 from . import lightcone_pb2 as pb
 from .call import Call
 from .cursor import Cursor
@@ -64,7 +64,6 @@ class Attempt:
         begin = pb.TransactBegin(keyspace=call.keyspace, txn_id=self.id, begin=history.begin, retry=history.retry)
         self._queue = [_Step(pb.TransactRequest(begin=begin))]
         self._is_busy = False  # a caller is exchanging messages on behalf of all
-        self._turn: object = None  # of the caller that is in `exclusively`
         self._is_over = False
 
     async def get(self, key: Key, *, for_update: bool = False) -> bytes | None:
@@ -95,7 +94,7 @@ class Attempt:
             else:
                 step, offset = self._enqueue(pb.TransactRequest(get=pb.TransactGet(keys=wanted, for_update=for_update))), 0
             self._readers += 1
-        return list((await self._read(step)).rows[offset:offset + len(wanted)])
+        return list((await self._read(step)).rows.rows[offset:offset + len(wanted)])
 
     async def get_json(self, key: Key, *, for_update: bool = False) -> Any:
         """Like `get`, but decodes the value as JSON."""
@@ -131,28 +130,18 @@ class Attempt:
                 if kind in ("merge", "increment", "consume"):
                     self.guarded.append(mutation)
 
-    async def exclusively(self, work: Callable[["Attempt"], Awaitable[T]]) -> T:
-        """Runs one operation of several steps at a time. Two that interleave could both find a unique value free."""
-        turn = object()
-
-        def claim() -> bool:
-            self._turn = self._turn or turn
-            return self._turn is turn
+    async def ask(self, method: str, request: Any) -> Any:
+        """Like `Call.ask`, for DocGet, DocWrite and DocFind."""
+        name, _ = batched.UNARY[method]
         with self._monitor:
             self._check_open()
+            step = self._enqueue(pb.TransactRequest(**{name: request}))
             self._readers += 1
-        try:
-            await self._monitor.until(claim)
-            return await work(self)
-        finally:
-            with self._monitor:
-                self._readers -= 1
-                self._turn = None if self._turn is turn else self._turn
-                self._monitor.notify()
+        return getattr(await self._read(step), name)
 
-    async def _read(self, step: _Step) -> pb.TransactRows:
+    async def _read(self, step: _Step) -> pb.TransactResponse:
         try:
-            return (await self._complete(step)).rows
+            return await self._complete(step)
         finally:
             with self._monitor:
                 self._readers -= 1
@@ -171,7 +160,7 @@ class Attempt:
             self._check_open()
             step, number = self._enqueue(pb.TransactRequest(scan=scan)), self._scans
             self._scans, self._readers, self._used[number] = number + 1, self._readers + 1, 0
-        page = await self._read(step)
+        page = (await self._read(step)).rows
         rest.advance(len(page.scanned), page)
         return _Page(number, page.scanned[:])
 
@@ -274,6 +263,9 @@ class Attempt:
                 if kind == "begun":
                     self._history.begin = self._history.begin or response.begun.begin
                     self._history.retry = response.begun.retry or self._history.retry
+                elif kind == "doc_write" and response.doc_write.result == pb.COMMIT_RESULT_COMMITTED and kind not in self.firsts:
+                    first = step.request.doc_write.writes[0]
+                    self.firsts[kind] = pb.Mutation(put=pb.Put(key=documents.row_key(first.collection, first.key)))
                 elif kind == "rows":
                     self._call.nodes.observe(response.rows.snapshot)
                 step.response = response

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads, commits, scans and transactions as items of a Batch stream. To `wire`, they look and fail like separate gRPC calls."""
+"""Reads, commits, collection calls, scans and transactions as items of a Batch stream. To `wire`, they behave like separate gRPC calls."""
 import collections
 import math
 import re
@@ -19,7 +19,9 @@ from .runtime import TimeLeft
 
 STEPS_MAX = 64 << 10  # bytes in an item of a transaction, unless it has only one request
 TOO_LARGE = re.compile(r"(?i)http.*status\D{0,8}413\b")
-UNARY = {"Read": ("read", b"\x40\x01\x1a"), "Commit": ("commit", b"\x22")}  # fields of BatchItem; a read also sets `accepts_parts`
+# The fields of BatchItem, whose names TransactRequest shares. All but a commit also set `accepts_parts`.
+UNARY = {"Read": ("read", b"\x40\x01\x1a"), "Commit": ("commit", b"\x22"),
+         "DocGet": ("doc_get", b"\x40\x01\x4a"), "DocWrite": ("doc_write", b"\x40\x01\x52"), "DocFind": ("doc_find", b"\x40\x01\x5a")}
 _SCAN, _TRANSACT = b"\x32", b"\x3a"
 
 
@@ -56,7 +58,7 @@ def response_of(batch: Batch, item: Item, name: str) -> Any:
         return getattr(reply, name)
     if not reply.HasField("error"):
         raise _stop_batching(batch, "the reply does not match the request")
-    if name in ("scan", "transact") and (reply.error.status, reply.error.field) == ("INVALID_ARGUMENT", "request"):
+    if name not in ("read", "commit") and (reply.error.status, reply.error.field) == ("INVALID_ARGUMENT", "request"):
         raise _stop_batching(batch, reply.error.message)
     raise from_detail(reply.error, batch.link.address)
 

@@ -139,14 +139,14 @@ class Call:
                 return await wire.item(self.nodes, batch, method, request, timeout, silence, (alone, limit), began + left)
             # gRPC cannot extend a deadline, and a long one costs a thread and the node's verdict. So a read needs evidence of a narrow link,
             # which may be its own first attempt.
-            if began < self.nodes.narrow_until and method in ("Read", "KeyHistory", "Show"):
+            if began < self.nodes.narrow_until and method in ("Read", "DocGet", "DocFind", "KeyHistory", "Show"):
                 return await wire.unary(self.nodes, link, method, request, _clamp(left, timeout, _DAY), self._metadata, silence, timeout)
             return await wire.unary(self.nodes, link, method, request, timeout, self._metadata, silence if timeout > alone else None)
         except LightconeError as error:
             if isinstance(error, DeadlineExceeded) and not error.from_node and link.progress_at > began:
                 self._overtaken = error
             is_unread = batch is None and isinstance(error, ResourceExhausted)  # a proxy's 413
-            self.is_in_doubt |= method in ("Commit", "Acquire") and leaves_doubt(error) and not is_unread
+            self.is_in_doubt |= method in ("Commit", "DocWrite", "Acquire") and leaves_doubt(error) and not is_unread
             raise
         finally:
             if batch is not None:

@@ -5,6 +5,7 @@ import contextlib
 from . import lightcone_pb2 as pb
 from . import mutations, outcome
 from .call import Call
+from .errors import LightconeError
 from .scan import PairScan, Remainder
 from .values import key_after, new_txn_id
 
@@ -18,6 +19,18 @@ class _Keys(PairScan):
         return request
 
 
+async def _delete(call: Call, deletes: list[pb.Mutation]) -> None:
+    """The node adds the index entries of documents, which may not fit in one commit."""
+    try:
+        request = pb.CommitRequest(keyspace=call.keyspace, txn_id=new_txn_id(), mutations=deletes, hlc=call.nodes.newest)
+        await outcome.commit(call.sequel(), request, may_settle=True)
+    except LightconeError as error:
+        if error.reason != "TOO_MANY_ENTRIES" or not (half := len(deletes) // 2):
+            raise
+        await _delete(call, deletes[:half])
+        await _delete(call, deletes[half:])
+
+
 async def clear(call: Call, bounds: pb.DeleteRange) -> int:
     start, total = bounds.start, 0
     while start and start < bounds.end:
@@ -25,9 +38,7 @@ async def clear(call: Call, bounds: pb.DeleteRange) -> int:
         with contextlib.closing(_Keys(call.sequel(), Remainder(b"", start, bounds.end, limit=_STEP_KEYS), {"hlc": call.nodes.newest})) as keys:
             while (pages := await keys.next()) is not None:
                 for page in pages:  # A page lies within one shard.
-                    request = pb.CommitRequest(keyspace=call.keyspace, txn_id=new_txn_id(), mutations=[mutations.delete(key) for key, _ in page],
-                                               hlc=call.nodes.newest)
-                    await outcome.commit(call.sequel(), request, may_settle=True)
+                    await _delete(call, [mutations.delete(key) for key, _ in page])
                     count, start = count + len(page), key_after(page[-1][0])
         total += count
         if count < _STEP_KEYS:

@@ -8,7 +8,7 @@ from typing import Any, Concatenate, cast
 
 from . import lightcone_pb2 as pb
 from .client import BaseDatabase, Client
-from .collection import BaseCollection, Indexer
+from .collection import BaseCollection, Documents
 from .effects import Effect
 from .expiry import Duration
 from .facade import P, T, U, blocking, iterating, wrapped
@@ -93,13 +93,20 @@ class Mirror(BaseMirror):
 class Collection(BaseCollection):
     __doc__ = BaseCollection.__doc__
 
-    get = blocking(Indexer.get)
-    put = blocking(Indexer.put)
-    delete = blocking(Indexer.delete)
-    find = blocking(Indexer.find)
-    create_index = blocking(Indexer.create_index)
-    drop_index = blocking(Indexer.drop_index)
-    verify = blocking(Indexer.verify)
+    get = blocking(Documents.get)
+    get_document = blocking(Documents.get_document)
+    get_many = blocking(Documents.get_many)
+    find = blocking(Documents.find)
+    count = blocking(Documents.count)
+    insert = blocking(Documents.insert)
+    insert_many = blocking(Documents.insert_many)
+    put = blocking(Documents.put)
+    update = blocking(Documents.update)
+    delete = blocking(Documents.delete)
+    create_index = blocking(Documents.create_index)
+    drop_index = blocking(Documents.drop_index)
+    indexes = blocking(Documents.indexes)
+    verify = blocking(Documents.verify)
 
 
 class Database(BaseDatabase):
@@ -122,8 +129,8 @@ class Database(BaseDatabase):
         return result
 
     def collection(self, name: str) -> Collection:
-        """Returns a handle to the collection of that name, which needs no creation. Keep it, because it caches the index definitions."""
-        return Collection(Indexer(self._core, name, run))
+        """Returns a handle to the collection of that name, which needs no creation."""
+        return Collection(Documents(self._core, name))
 
     close = blocking(Client.close)
     home = blocking(Client.home)

@@ -33,7 +33,7 @@ class InvalidArgument(LightconeError):
 
 
 class NotFound(LightconeError):
-    """The keyspace or the topic does not exist."""
+    """The keyspace, topic or index does not exist, or the document to update."""
     status = "NOT_FOUND"
 
 
@@ -58,7 +58,7 @@ class LockBusy(ConditionFailed):
 
 
 class Duplicate(ConditionFailed):
-    """Another document has the same value in a unique index. `field` is the name of the index."""
+    """Another document has the same value in the unique index named by `field` or, with the reason ALREADY_EXISTS, the same key."""
 
 
 class AbortedRetry(LightconeError):
@@ -147,8 +147,9 @@ def from_detail(detail: pb.ErrorDetail, address: str) -> LightconeError:
     message = detail.message if detail.field in detail.message else f"{detail.field}: {detail.message}"
     if detail.field == "key" and detail.key:
         message = f"{named(detail.key)}: {detail.message}"
-    error = _CLASSES.get(detail.status, LightconeError)(message, address=address, key=detail.key, txn_id=detail.txn_id)
-    error.status, error.field, error.limit, error.retry_after_ms = detail.status, detail.field, detail.limit, detail.retry_after_ms
+    kind, status = (Duplicate, Duplicate.status) if detail.reason == "DUPLICATE" else (_CLASSES.get(detail.status, LightconeError), detail.status)
+    error = kind(message, address=address, key=detail.key, txn_id=detail.txn_id)
+    error.status, error.field, error.limit, error.retry_after_ms = status, detail.field, detail.limit, detail.retry_after_ms
     error.from_node, error._homes = True, tuple(detail.homes)
     error.reason, error._retry = detail.reason, detail.retry
     if detail.action and detail.action in pb.Action.values():

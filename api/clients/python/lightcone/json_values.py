@@ -27,21 +27,19 @@ def _stand_in(value: object) -> str:
     return f"{_PLACEHOLDER}{value}"
 
 
-def _check_structure(value: object, depth_max: float) -> None:
+def _check_structure(value: object) -> None:
     """The encoder would turn other keys into strings."""
-    level, depth = [value] if isinstance(value, _CONTAINERS) else [], 0
+    level = [value] if isinstance(value, _CONTAINERS) else []
     while level:
-        if (depth := depth + 1) > depth_max:
-            raise InvalidArgument(f"a document must not be nested more than {depth_max} levels deep")
         for key in (key for it in level if isinstance(it, dict) for key in it if not isinstance(key, str)):
             raise TypeError(f"the value cannot be stored as JSON: the key {key!r} is not a string")
         level = [item for it in level for item in (it.values() if isinstance(it, dict) else it) if isinstance(item, _CONTAINERS)]
 
 
-def encode(value: object, depth_max: float = float("inf")) -> bytes:
+def encode(value: object) -> bytes:
     try:
         text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_stand_in)
-        _check_structure(value, depth_max)
+        _check_structure(value)
         return (_PLACEHOLDERS.sub(r"\1", text) if _PLACEHOLDER in text else text).encode()
     except (ValueError, RecursionError) as error:
         raise TypeError(f"the value cannot be stored as JSON: {error}") from None
@@ -60,12 +58,24 @@ def _reject(constant: str) -> None:
 _DECODER = json.JSONDecoder(parse_float=exact_number, parse_constant=_reject)
 
 
+def parse(text: str) -> Any:
+    """Raises ValueError."""
+    try:
+        return _DECODER.decode(text)
+    except (ArithmeticError, RecursionError) as error:
+        raise ValueError(error) from None
+
+
+def not_json(key: bytes, error: ValueError) -> InvalidArgument:
+    whose = f" of {named(key)}" if key else ""
+    return InvalidArgument(f"the value{whose} is not JSON: {error}", key=key)
+
+
 def decode(value: bytes | None, key: bytes = b"") -> Any:
     try:
-        return None if value is None else _DECODER.decode(value.decode())
-    except (ValueError, ArithmeticError, RecursionError) as error:
-        whose = f" of {named(key)}" if key else ""
-        raise InvalidArgument(f"the value{whose} is not JSON: {error}", key=key) from None
+        return None if value is None else parse(value.decode())
+    except ValueError as error:
+        raise not_json(key, error) from None
 
 
 class GetJson(Protocol):

@@ -2,7 +2,7 @@
 """The parts of a commit: mutations and conditions."""
 import math
 from collections.abc import Iterable, Mapping
-from typing import overload
+from typing import Any, overload
 
 from . import json_values
 from . import lightcone_pb2 as pb
@@ -20,24 +20,27 @@ def _int64(number: int, name: str) -> int:
     return number
 
 
+def end_of(ttl: Duration | None, expires_at: Instant | None) -> dict[str, Any]:
+    """Returns the `end` of a PutExpiring or a DocMutation."""
+    if ttl is None:
+        return {} if expires_at is None else {"expires_at": to_end(expires_at)}
+    if expires_at is not None:
+        raise InvalidArgument("a put takes ttl or expires_at, not both")
+    return {"expires_at": 0} if (seconds := to_seconds(ttl, "ttl")) == math.inf else {"ttl_ms": to_ttl_ms(seconds)}
+
+
 def put(key: Key, value: Data, *, ttl: Duration | None = None, expires_at: Instant | None = None) -> pb.Mutation:
     """Writes a key. It expires `ttl` seconds after the commit or at `expires_at` (default: the keyspace's TTL).
 
     `ttl=math.inf` or `expires_at=0` disables expiry.
     """
     key, value = to_key(key), to_bytes(value, "value")
-    if ttl is None:
-        if expires_at is None:
-            mutation = pb.Mutation()
-            fields = mutation.put  # A constructor would copy its argument.
-            fields.key, fields.value = key, value
-            return mutation
-        return pb.Mutation(put_expiring=pb.PutExpiring(key=key, value=value, expires_at=to_end(expires_at)))
-    if expires_at is not None:
-        raise InvalidArgument("a put takes ttl or expires_at, not both")
-    if (seconds := to_seconds(ttl, "ttl")) == math.inf:
-        return put(key, value, expires_at=0)
-    return pb.Mutation(put_expiring=pb.PutExpiring(key=key, value=value, ttl_ms=to_ttl_ms(seconds)))
+    if ttl is None and expires_at is None:
+        mutation = pb.Mutation()
+        fields = mutation.put  # A constructor would copy its argument.
+        fields.key, fields.value = key, value
+        return mutation
+    return pb.Mutation(put_expiring=pb.PutExpiring(key=key, value=value, **end_of(ttl, expires_at)))
 
 
 @overload

@@ -2,13 +2,15 @@
 """Commits, and resolving the outcome of one whose response was lost."""
 import contextlib
 from collections.abc import Sequence
+from typing import Any
 
-from . import wire
+from . import documents, wire
 from . import lightcone_pb2 as pb
 from .call import Call, is_settled
 from .errors import ConditionFailed, DeadlineExceeded, FailedPrecondition, LightconeError, Unavailable, UnknownOutcome, named
 
 Outcome = pb.CommitResponse | pb.TxnStatusResponse
+Request = pb.CommitRequest | pb.DocWriteRequest
 _OUT_OF_BOUNDS = "the counter would go out of bounds"
 
 
@@ -35,6 +37,17 @@ def unknown(call: Call, txn_id: bytes, key: bytes, cause: LightconeError) -> Unk
     return error
 
 
+def result_lost(call: Call, what: str, txn_id: bytes, key: bytes) -> UnknownOutcome:
+    """Any other class would promise that nothing was written."""
+    error = UnknownOutcome(f"the {what} was applied, but its result was lost", key=key, txn_id=txn_id)
+    error.keyspace = call.full_name
+    return error
+
+
+def _method_of(request: Request) -> str:
+    return "Commit" if isinstance(request, pb.CommitRequest) else "DocWrite"
+
+
 async def settle(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
     """Returns the outcome of a transaction. One that has none is aborted permanently, even if a request is still in flight."""
     request = pb.TxnStatusRequest(keyspace=call.keyspace, txn_id=txn_id, key=key, settle=True)
@@ -48,7 +61,7 @@ async def settle(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
             await call.recover(error)
 
 
-async def resolve(call: Call, txn_id: bytes, key: bytes, request: pb.CommitRequest | None = None) -> Outcome:
+async def resolve(call: Call, txn_id: bytes, key: bytes, request: Request | None = None) -> Any:
     """Settles a commit that is in doubt, within a timeout of its own.
 
     Its `request` returns the whole outcome. TxnStatus also works if the request itself cannot get through.
@@ -58,8 +71,7 @@ async def resolve(call: Call, txn_id: bytes, key: bytes, request: pb.CommitReque
     if request is not None:
         request.settle = True
         with contextlib.suppress(LightconeError):
-            response: pb.CommitResponse = await sequel.once("Commit", wire.encode(sequel.addressed(request)))
-            return response
+            return await sequel.once(_method_of(request), wire.encode(sequel.addressed(request)))
     try:
         return await settle(sequel, txn_id, key)
     except LightconeError as error:
@@ -105,33 +117,52 @@ def _decoded(call: Call, request: pb.CommitRequest | bytes) -> pb.CommitRequest:
     return decoded
 
 
+async def _conclude(call: Call, error: LightconeError, request: Request, home: bytes, may_settle: bool = True) -> Any:
+    """Returns the outcome of a write whose retries have ended with this error, or raises. Settling uses up the id, so it comes last."""
+    if not call.is_in_doubt or is_settled(error):
+        raise error
+    if not may_settle:
+        raise unknown(call, request.txn_id, home, error) from error
+    outcome = await resolve(call, request.txn_id, home, request)
+    if outcome.result == pb.COMMIT_RESULT_ABORTED:
+        raise without_doubt(error) from None
+    return outcome
+
+
+async def _in_full(call: Call, outcome: Any, request: Request) -> Any:
+    """TxnStatus returns no values and no rejection. A replay of the request does, without applying it again."""
+    if isinstance(outcome, pb.TxnStatusResponse):
+        with contextlib.suppress(LightconeError):
+            return await call.sequel().ask(_method_of(request), request)
+    return outcome
+
+
 async def commit(call: Call, request: pb.CommitRequest | bytes, may_settle: bool) -> Outcome:
-    """Repeats a commit under its id until a node reports the outcome. Settling uses up the id, so it comes last."""
+    """Repeats a commit under its id until a node reports the outcome."""
     outcome: Outcome
     try:
         outcome = await call.ask("Commit", request)
     except LightconeError as error:
-        if not call.is_in_doubt or is_settled(error):
-            raise
         request = _decoded(call, request)
-        home = home_of(request.mutations, request.conditions)
-        if not may_settle:
-            raise unknown(call, request.txn_id, home, error) from error
-        outcome = await resolve(call, request.txn_id, home, request)
-        if outcome.result == pb.COMMIT_RESULT_ABORTED:
-            raise without_doubt(error) from None
+        outcome = await _conclude(call, error, request, home_of(request.mutations, request.conditions), may_settle)
     timestamp_of(call, outcome, request)
     return outcome
 
 
 async def increment(call: Call, request: pb.CommitRequest) -> int:
     """Commits one increment, and returns the counter's new value."""
-    response = await commit(call, request, may_settle=True)
-    if isinstance(response, pb.TxnStatusResponse):  # Only a replay of the commit returns the value.
-        with contextlib.suppress(LightconeError):
-            response = await call.sequel().ask("Commit", request)
+    response = await _in_full(call, await commit(call, request, may_settle=True), request)
     if isinstance(response, pb.CommitResponse) and response.counters:
         return int(response.counters[0].value)
-    lost = UnknownOutcome("the increment was applied, but its result was lost", key=home_of(request.mutations), txn_id=request.txn_id)
-    lost.keyspace = call.full_name
-    raise lost
+    raise result_lost(call, "increment", request.txn_id, home_of(request.mutations))
+
+
+async def write_documents(call: Call, request: pb.DocWriteRequest) -> pb.DocWriteResponse:
+    """Like `commit`, but returns a rejection."""
+    try:
+        outcome = await call.ask("DocWrite", request)
+    except LightconeError as error:
+        home = documents.row_key(request.writes[0].collection, request.writes[0].key)
+        outcome = await _in_full(call, await _conclude(call, error, request, home), request)
+    call.nodes.observe(outcome.timestamp)
+    return outcome if isinstance(outcome, pb.DocWriteResponse) else pb.DocWriteResponse(result=outcome.result)

@@ -19,8 +19,9 @@ from .runtime import Stream as RawStream
 from .throttle import SMALL_MAX, Slot
 
 _MESSAGE_MAX = 17 << 20  # A node's gRPC refuses more without a detail, which would look like a lost answer.
+_COLLECTIONS = ["DocGet", "DocWrite", "DocFind", "IndexList", "IndexChange", "IndexVerify"]
 _SERVICES = {
-    "Data": ["Read", "Scan", "Count", "Commit", "TxnStatus", "Transact", "Watch", "Hello", "Acquire", "Observe"],
+    "Data": ["Read", "Scan", "Count", "Commit", "TxnStatus", "Transact", "Watch", "Hello", "Acquire", "Observe", *_COLLECTIONS],
     "Outbox": ["Subscribe", "Show", "Tally", "Amend"],
     "Admin": ["KeyspaceCreate", "KeyspaceList", "TopicCreate", "TopicAlter", "TopicDelete", "TopicList", "ClusterStatus", "KeyHistory"],
 }
@@ -57,7 +58,7 @@ def _translate(nodes: Nodes, link: Link, method: str, error: Exception) -> Excep
                 reported = from_detail(pb.ErrorDetail.FromString(value), link.address)
                 if reported.reason == "WRONG_CLUSTER":
                     nodes.cluster.foreign.add(link.address)
-                if (is_admin(method) or method == "Amend") and reported._action == pb.ACTION_GIVE_UP:
+                if (is_admin(method) or method in ("Amend", "IndexChange", "IndexVerify")) and reported._action == pb.ACTION_GIVE_UP:
                     reported._action = type(reported)._action  # A node cannot know that this package repeats only idempotent changes.
                 return reported
     if nodes.closed.is_set():
@@ -66,6 +67,9 @@ def _translate(nodes: Nodes, link: Link, method: str, error: Exception) -> Excep
         return Unavailable(link.abandoned, address=link.address)
     if code == grpc.StatusCode.UNIMPLEMENTED and method == "Hello":
         return NotSupported(details, address=link.address)
+    if code == grpc.StatusCode.UNIMPLEMENTED and method in _COLLECTIONS:
+        message = "this node has no collection calls; upgrade all nodes, then run `lightcone cluster upgrade`"
+        return from_detail(pb.ErrorDetail(status=NotSupported.status, message=message), link.address)
     if batched.TOO_LARGE.search(details or ""):
         return ResourceExhausted("a proxy rejected the request as too large (HTTP status 413); raise its limit, such as nginx's client_max_body_size",
                                  address=link.address)

@@ -90,6 +90,25 @@ func (s *selective) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*plain)(s))
 }
 
+func TestUpdateKeepsTheFieldsThatATypeLacks(t *testing.T) {
+	type user struct {
+		Logins int8 `json:"logins"`
+	}
+	db := fresh(t)
+	newer, older := lightcone.NewCollection[json.RawMessage](db, "users"), lightcone.NewCollection[user](db, "users")
+	equal(t, older.Put(ctx, 2, user{}), nil) // The next Put tries an insert first.
+	equal(t, newer.Insert(ctx, 1, json.RawMessage(`{"admin":true,"logins":126}`)), nil)
+	fails(t, older.Put(ctx, 1, user{}), lightcone.ErrFailedPrecondition, "would lose")
+	version := must(older.GetDocument(ctx, 1)).Version
+	fails(t, older.PutIf(ctx, 1, user{}, lightcone.If{Version: version}), lightcone.ErrFailedPrecondition, "would lose")
+	fails(t, older.PutIf(ctx, 1, user{}, lightcone.If{}), lightcone.ErrInvalidArgument, "needs a Version")
+	login := lightcone.Update{Add: map[string]any{"logins": 1}}
+	equal(t, *must(older.Update(ctx, 1, login)), user{127})
+	_, err := older.Update(ctx, 1, login)
+	fails(t, err, lightcone.ErrUnknownOutcome, "it was, but cannot decode")
+	equal(t, string(*must(newer.Get(ctx, 1))), `{"admin":true,"logins":128}`)
+}
+
 func TestATypeMayHaveItsOwnEncoding(t *testing.T) {
 	db := fresh(t)
 	raw, greeters := lightcone.NewCollection[json.RawMessage](db, "users"), lightcone.NewCollection[greeter](db, "users")
