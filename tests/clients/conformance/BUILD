@@ -60,7 +60,13 @@ cluster_test(
         "AsyncioTest",
         "GoTest",
         "MixedTest",
-    ],
+    ] + ["Batched%sTest" % client for client in CLIENTS[1:] if client != "JavaScript"],
+)
+
+cluster_test(
+    name = "collections_damage_test",
+    data = FIXTURES,
+    slow = ["%sTest" % client for client in CLIENTS[2:]],
 )
 
 cluster_test(
@@ -97,6 +103,7 @@ cluster_test(
     )
     for name, shards in [
         ("collections_model_test", 1),
+        ("collections_released_test", 1),
         ("connection_test", 3),
         ("faults_test", 5),
         ("keepalive_test", 3),

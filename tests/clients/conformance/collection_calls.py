@@ -5,13 +5,17 @@ from collections.abc import Callable
 from typing import Any
 
 CLIENTS = ("Python", "Asyncio", "JavaScript", "Go")
+RELEASED = ("ReleasedPython", "ReleasedJavaScript", "ReleasedGo")  # of release 0.5
+STATUSES = {"ALREADY_EXISTS": "DUPLICATE", "DUPLICATE": "DUPLICATE", "CONDITION_FAILED": "CONDITION_FAILED", "NOT_FOUND": "NOT_FOUND",
+            "INDEX_INCOMPLETE": "FAILED_PRECONDITION"}
 
 
 class Rejected(AssertionError):
-    """An index has refused a call."""
+    """A document or a value was rejected. The drivers of release 0.5 report no status."""
 
-    def __init__(self, rejected: str, index: str, message: str) -> None:
+    def __init__(self, rejected: str, index: str, message: str, status: str = "") -> None:
         super().__init__(message)
+        assert status in ("", STATUSES.get(rejected, "INVALID_ARGUMENT")), f"{rejected} has the status {status}: {message}"
         self.reason, self.index = rejected, index
 
 

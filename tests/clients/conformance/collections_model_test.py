@@ -46,6 +46,19 @@ class Model:
             return "DUPLICATE"
         return None
 
+    def insert(self, key, document):
+        return self.put(key, document) if self.get(key) is None else "ALREADY_EXISTS"
+
+    def update(self, key, patch, add):
+        if (document := self.get(key)) is None:
+            return "NOT_FOUND"
+        document = {field: value for field, value in (document | patch).items() if value is not None or field not in patch}
+        document["visits"] = document.get("visits", 0) + add["visits"]
+        return self.put(key, document) or document
+
+    def count(self, *arguments, **bounds):
+        return found if isinstance(found := self.find(*arguments, **bounds), str) else len(found)
+
     def delete(self, key):
         return self.sql.execute("delete from users where key = ?", [key]).rowcount == 1
 
@@ -78,21 +91,25 @@ class Model:
 
 class ModelTest(Case):
     nodes = 3
+    kills = 0  # odd from a kill until the cluster has recovered
 
     def value(self, field):
         return None if self.chance.random() < 0.1 else self.chance.choice(VALUES[field][1])
 
     def data_call(self):
         chance, names = self.chance, [name for name in INDEXES if self.model.has(name)]
-        method = chance.choice(["put"] * 4 + ["get", "delete"] + ["find"] * 3 * bool(names))
-        if method == "put":
+        method = chance.choice(["put", "put", "insert", "update", "update", "get", "delete"] + ["find", "find", "find", "count"] * bool(names))
+        if method == "update":
+            return method, (chance.choice(KEYS), {field: self.value(field) for field in chance.sample(list(VALUES), 2)}), {"add": {"visits": 1}}
+        if method in ("put", "insert"):
             return method, (chance.choice(KEYS), {field: self.value(field) for field in VALUES if chance.random() < 0.9}), {}
-        if method != "find":
+        if method in ("get", "delete"):
             return method, (chance.choice(KEYS),), {}
         columns = INDEXES[name := chance.choice(names)][0]
         given = chance.randint(0, len(columns))
         bounds = {bound: self.value(columns[given]) for bound in ("start", "end") if given < len(columns) and chance.random() < 0.5}
-        return method, (name, *map(self.value, columns[:given])), {**bounds, "reverse": chance.random() < 0.5, "limit": chance.choice([None, 7, 30])}
+        paging = {"reverse": chance.random() < 0.5, "limit": chance.choice([None, 7, 30])} if method == "find" else {}
+        return method, (name, *map(self.value, columns[:given])), bounds | paging
 
     def index_call(self):
         columns, unique = INDEXES[name := self.chance.choice(list(INDEXES))]
@@ -102,6 +119,7 @@ class ModelTest(Case):
 
     def compare(self, users, calls):
         for method, arguments, options in calls:
+            kills = self.kills
             try:
                 result = getattr(users, method)(*arguments, **options)
             except Rejected as error:
@@ -111,7 +129,12 @@ class ModelTest(Case):
                     self.assertLessEqual(len(page), options["limit"])
                     result += page
                 result = [found[:2] for found in result]
-            self.assertEqual(result, getattr(self.model, method)(*arguments, **options), (method, arguments, options))
+            expected = getattr(self.model, method)(*arguments, **options)
+            if method in ("create_index", "drop_index"):
+                self.assertEqual({it[0] for it in users.indexes()}, set(filter(self.model.has, INDEXES)))
+                if (result, expected) == (False, True) and (kills % 2 or self.kills != kills):  # The response that said so was lost.
+                    continue
+            self.assertEqual(result, expected, (method, arguments, options))
 
     def step(self, db):
         def body(ask):
@@ -119,6 +142,8 @@ class ModelTest(Case):
             self.compare(Collection(ask), calls)
         kind, calls = self.chance.random(), [self.data_call() for _ in range(self.chance.randint(2, 5))]
         if kind < 0.2:
+            # A refused lookup would end the transaction.
+            calls = [it for it in calls if it[0] not in ("find", "count") or self.model.count(*it[1]) != "WRONG_TYPE"]
             self.model.sql.execute("savepoint attempt")
             db.transact(body)
             self.model.sql.execute("release attempt")
@@ -135,11 +160,12 @@ class ModelTest(Case):
                 shard = [it for it in shards if it.start <= shards[0].start + key][-1]
                 self.stored.node.admin.ShardSplit(pb.ShardSplitRequest(shard=shard.id, key=key), timeout=60)
                 splits += 1
+            self.kills += 1
             (node := chance.choice(self.cluster.nodes)).kill()
             stop.wait(chance.uniform(0, 3))
             node.start()
             self.cluster.wait_until_whole(120)
-            kills += 1
+            self.kills, kills = self.kills + 1, kills + 1
 
     def test_random_calls(self):
         seed = int(os.environ.get("LIGHTCONE_SEED", random.randrange(2**32)))

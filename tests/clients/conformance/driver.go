@@ -4,6 +4,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -13,6 +14,7 @@ import (
 	"math/big"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"lightcone"
@@ -373,15 +375,25 @@ type collectionCall struct {
 	After      string
 	Limit      int
 	TTLMs      time.Duration `json:"ttl_ms"`
+	At         lightcone.Timestamp
+	IfVersion  lightcone.Timestamp `json:"if_version"`
+	IfFields   map[string]any      `json:"if_fields"`
+	Add        map[string]any
+	Note       string
 
-	Unique, Reverse bool
+	Unique, Reverse, Repair bool
 }
 
-var collections = map[string]*lightcone.Collection[json.RawMessage]{}
+const rejections = " ALREADY_EXISTS CONDITION_FAILED DUPLICATE INDEX_INCOMPLETE INEXACT_NUMBER NOT_FOUND OVERFLOW TOO_LONG UNREADABLE_DOCUMENT WRONG_TYPE "
+
+// document is a map, and not a json.RawMessage, so that Put checks what it replaces.
+type document = map[string]json.RawMessage
+
+var collections = map[string]*lightcone.Collection[document]{}
 
 func collection(o order, txn *lightcone.Txn) (_ answer, first error) {
 	if collections[o.Name] == nil {
-		collections[o.Name] = lightcone.NewCollection[json.RawMessage](db, o.Name)
+		collections[o.Name] = lightcone.NewCollection[document](db, o.Name)
 	}
 	target, calls := collections[o.Name], decode[[]collectionCall]([]byte(o.Calls))
 	if txn != nil {
@@ -392,9 +404,8 @@ func collection(o order, txn *lightcone.Txn) (_ answer, first error) {
 		go func(i int) {
 			result, err := calls[i].run(target)
 			results[i] = answer{"result": result}
-			if e := new(lightcone.Error); errors.As(err, &e) && e.Address == "" && e.Reason != "" && e.Field != "" &&
-				errors.Is(err, lightcone.ErrDuplicate) == (e.Reason == "DUPLICATE") {
-				results[i], err = answer{"rejected": e.Reason, "index": e.Field, "message": e.Message}, nil
+			if e := new(lightcone.Error); errors.As(err, &e) && strings.Contains(rejections, " "+e.Reason+" ") {
+				results[i], err = answer{"rejected": e.Reason, "index": e.Field, "message": e.Message, "status": string(e.Status)}, nil
 			}
 			errs <- err
 		}(i)
@@ -409,7 +420,9 @@ func collection(o order, txn *lightcone.Txn) (_ answer, first error) {
 }
 
 func decode[T any](text []byte) (v T) {
-	if err := json.Unmarshal(text, &v); err != nil {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	if err := decoder.Decode(&v); err != nil {
 		log.Fatal(err)
 	}
 	return v
@@ -417,8 +430,8 @@ func decode[T any](text []byte) (v T) {
 
 func primaryKey(v any) any {
 	switch v := v.(type) {
-	case float64:
-		return int64(v)
+	case json.Number:
+		return decode[int64]([]byte(v))
 	case []any:
 		tuple := []any{}
 		for _, element := range v {
@@ -429,47 +442,130 @@ func primaryKey(v any) any {
 	return v
 }
 
-func (c collectionCall) run(target *lightcone.Collection[json.RawMessage]) (any, error) {
-	rows := [][]any{}
-	if c.Method == "verify" {
-		problems, err := target.Verify(ctx)
-		for _, it := range problems {
-			rows = append(rows, []any{it.Kind, it.Index, it.Key})
-		}
-		return rows, err
+func (c collectionCall) key(position int) any { return primaryKey(decode[any](c.Arguments[position])) }
+
+func (c collectionCall) snapshot() (option lightcone.ReadOption) {
+	if c.At != 0 {
+		option = lightcone.At(c.At)
 	}
-	switch first := primaryKey(decode[any](c.Arguments[0])); c.Method {
+	return option
+}
+
+func (c collectionCall) run(target *lightcone.Collection[document]) (any, error) {
+	switch c.Method {
 	case "get":
-		return target.Get(ctx, first)
-	case "put":
-		if c.TTLMs != 0 {
-			return nil, target.Put(ctx, first, c.Arguments[1], lightcone.TTL(c.TTLMs*time.Millisecond))
+		if c.At == 0 {
+			return target.Get(ctx, c.key(0))
 		}
-		return nil, target.Put(ctx, first, c.Arguments[1])
+		values, err := target.GetMany(ctx, []any{c.key(0)}, c.snapshot())
+		return append(values, nil)[0], err
+	case "get_document":
+		found, err := target.GetDocument(ctx, c.key(0), c.snapshot())
+		if found == nil {
+			return nil, err
+		}
+		return []any{found.Key, found.Value, found.Version, found.ExpiresAt}, err
+	case "get_many":
+		return target.GetMany(ctx, c.key(0).([]any), c.snapshot())
+	case "find", "count":
+		return c.find(target)
+	case "create_index", "drop_index", "indexes", "verify":
+		return c.maintain(target)
+	}
+	return c.write(target)
+}
+
+func (c collectionCall) find(target *lightcone.Collection[document]) (any, error) {
+	index, query := "", lightcone.Query{Start: c.Start, End: c.End, Reverse: c.Reverse, Limit: c.Limit, After: c.After, Snapshot: c.snapshot()}
+	if len(c.Arguments) == 0 {
+		query.Start, query.End = primaryKey(c.Start), primaryKey(c.End)
+	} else {
+		index = decode[string](c.Arguments[0])
+		for _, value := range c.Arguments[1:] {
+			query.Values = append(query.Values, value)
+		}
+	}
+	if c.Method == "count" {
+		return target.Count(ctx, index, query)
+	}
+	found, err := target.Find(ctx, index, query)
+	rows := [][]any{}
+	for _, it := range found {
+		rows = append(rows, []any{it.Key, it.Value, it.Cursor})
+	}
+	return rows, err
+}
+
+func (c collectionCall) write(target *lightcone.Collection[document]) (any, error) {
+	var options []lightcone.PutOption
+	if c.TTLMs != 0 {
+		options = append(options, lightcone.TTL(c.TTLMs*time.Millisecond))
+	}
+	ctx, condition := lightcone.ContextWithNote(ctx, c.Note), lightcone.If{Version: c.IfVersion, Fields: c.IfFields}
+	switch isConditional := c.IfVersion != 0 || c.IfFields != nil; c.Method {
+	case "insert":
+		return nil, target.Insert(ctx, c.key(0), decode[document](c.Arguments[1]), options...)
+	case "insert_many":
+		var documents []lightcone.Document[document]
+		for _, pair := range decode[[][2]json.RawMessage](c.Arguments[0]) {
+			documents = append(documents, lightcone.Document[document]{Key: primaryKey(decode[any](pair[0])), Value: decode[document](pair[1])})
+		}
+		return nil, target.InsertMany(ctx, documents, options...)
+	case "put":
+		if isConditional {
+			return nil, target.PutIf(ctx, c.key(0), decode[document](c.Arguments[1]), condition, options...)
+		}
+		return nil, target.Put(ctx, c.key(0), decode[document](c.Arguments[1]), options...)
 	case "copy":
-		document, err := target.Get(ctx, first)
+		found, err := target.Get(ctx, c.key(0))
 		if err != nil {
 			return nil, err
 		}
-		return nil, target.Put(ctx, primaryKey(decode[any](c.Arguments[1])), *document)
+		return nil, target.Put(ctx, c.key(1), *found)
+	case "update":
+		update := lightcone.Update{Add: c.Add, If: condition}
+		if len(c.Arguments) > 1 {
+			update.Patch = c.Arguments[1]
+		}
+		return target.Update(ctx, c.key(0), update, options...)
 	case "delete":
-		return target.Delete(ctx, first)
+		if isConditional {
+			return target.DeleteIf(ctx, c.key(0), condition)
+		}
+		return target.Delete(ctx, c.key(0))
+	}
+	panic("unknown method " + c.Method)
+}
+
+func (c collectionCall) maintain(target *lightcone.Collection[document]) (any, error) {
+	rows := [][]any{}
+	switch c.Method {
 	case "drop_index":
-		return target.DropIndex(ctx, first.(string))
+		return target.DropIndex(ctx, decode[string](c.Arguments[0]))
 	case "create_index":
-		index := lightcone.Index{Name: first.(string), Unique: c.Unique}
+		index := lightcone.Index{Name: decode[string](c.Arguments[0]), Unique: c.Unique}
 		for _, field := range decode[[][2]string](c.Arguments[1]) {
 			index.Fields = append(index.Fields, lightcone.Field{Path: field[0], Type: lightcone.FieldType(field[1])})
 		}
 		return target.CreateIndex(ctx, index)
+	case "indexes":
+		indexes, err := target.Indexes(ctx)
+		for _, it := range indexes {
+			var fields [][]any
+			for _, field := range it.Fields {
+				fields = append(fields, []any{field.Path, field.Type})
+			}
+			rows = append(rows, []any{it.Name, fields, it.Unique, it.Ready})
+		}
+		return rows, err
 	}
-	query := lightcone.Query{Start: c.Start, End: c.End, Reverse: c.Reverse, Limit: c.Limit, After: c.After}
-	for _, value := range c.Arguments[1:] {
-		query.Values = append(query.Values, value)
+	verify, width := target.Verify, 3
+	if c.Repair {
+		verify, width = target.Repair, 4
 	}
-	found, err := target.Find(ctx, decode[string](c.Arguments[0]), query)
-	for _, it := range found {
-		rows = append(rows, []any{it.Key, it.Value, it.Cursor})
+	problems, err := verify(ctx)
+	for _, it := range problems {
+		rows = append(rows, []any{it.Kind, it.Index, it.Key, it.Repaired}[:width])
 	}
 	return rows, err
 }

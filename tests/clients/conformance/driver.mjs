@@ -5,6 +5,7 @@ import * as lightcone from 'lightcone-db';
 
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const RAISED = new Error('raised by the driver');
+const REJECTIONS = 'ALREADY_EXISTS CONDITION_FAILED DUPLICATE INDEX_INCOMPLETE INEXACT_NUMBER NOT_FOUND OVERFLOW TOO_LONG UNREADABLE_DOCUMENT WRONG_TYPE'.split(' ');
 const objects = new Map();
 const collections = new Map();
 let db;
@@ -54,20 +55,30 @@ function open(name, source, show) {
 async function collection({ name, calls }, txn) {
   if (!collections.has(name)) collections.set(name, db.collection(name));
   const target = txn ? collections.get(name).within(txn) : collections.get(name);
-  async function call({ method, arguments: list, ttl_ms: ttlMs, ...options }) {
+  const shows = {
+    find: (found) => found.map(Object.values),
+    get_many: (values) => values.map((it) => it ?? null),
+    get_document: (it) => it && [it.key, it.value, it.version, it.expiresAt],
+    indexes: (indexes) => indexes.map((it) => [it.name, Object.entries(it.fields), it.unique, it.ready]),
+    verify: (problems, { repair }) => problems.map((it) => Object.values(it).slice(0, repair ? 4 : 3)),
+  };
+  async function call({ method, arguments: list, ...given }) {
+    const options = Object.fromEntries(Object.entries(given).map(([option, value]) => [camel(option), value]));
     if (method === 'create_index') list[1] = Object.fromEntries(list[1]);
-    if (method === 'find') list.push(list.splice(1));
+    if (['find', 'count'].includes(method) && list.length > 0) list.push(list.splice(1));
+    if (method === 'update') list[1] ??= {};
     try {
       if (method === 'copy') return { result: await target.put(list[1], await target.get(list[0])) ?? null };
-      const result = await target[camel(method)](...list, ttlMs ? { ttlMs } : options) ?? null;
-      return { result: method === 'find' || method === 'verify' ? result.map(Object.values) : result };
+      const result = await target[camel(method)](...list, options);
+      return { result: (shows[method] ? shows[method](result, options) : result) ?? null };
     } catch (error) {
-      if (error.fromNode || !error.reason || !error.field || error instanceof lightcone.Duplicate !== (error.reason === 'DUPLICATE')) throw error;
-      return { rejected: error.reason, index: error.field, message: error.message };
+      if (!REJECTIONS.includes(error.reason)) throw error;
+      return { rejected: error.reason, index: error.field, message: error.message, status: error instanceof lightcone.Duplicate ? 'DUPLICATE' : error.status };
     }
   }
-  const results = await Promise.all(new lightcone.Subspace().decode(calls).map(call)); // Unlike JSON.parse, it keeps numbers exact.
-  return { results: toJson(results) };
+  // Unlike JSON.parse and JSON.stringify, these keep numbers exact.
+  const results = await Promise.all(new lightcone.Subspace().decode(calls).map(call));
+  return { results: String(lightcone.putJson('results', results).put.value) };
 }
 
 async function attempt(txn) {

@@ -18,6 +18,8 @@ import sys
 import lightcone
 
 IS_ASYNC = sys.argv[1] == "asyncio"
+REJECTIONS = ("ALREADY_EXISTS", "CONDITION_FAILED", "DUPLICATE", "INDEX_INCOMPLETE", "INEXACT_NUMBER", "NOT_FOUND", "OVERFLOW",
+              "TOO_LONG", "UNREADABLE_DOCUMENT", "WRONG_TYPE")
 binary = bytes.fromhex
 
 
@@ -171,10 +173,16 @@ class Driver:
                     method, arguments = "put", [arguments[1], await result(target.get(arguments[0]))]
                 value = await result(getattr(target, method)(*arguments, **options, **({"ttl": ttl_ms / 1000} if ttl_ms else {})))
             except lightcone.LightconeError as error:
-                if error.from_node or not error.reason or not error.field:
+                if error.reason not in REJECTIONS:
                     raise
-                assert isinstance(error, lightcone.Duplicate) == (error.reason == "DUPLICATE")
-                return {"rejected": error.reason, "index": error.field, "message": str(error)}
+                status = "DUPLICATE" if isinstance(error, lightcone.Duplicate) else error.status
+                return {"rejected": error.reason, "index": error.field, "message": str(error), "status": status}
+            if method == "get_document" and value:
+                value = [value.key, value.value, value.version, value.expires_at]
+            elif method == "indexes":
+                value = [[it.name, list(it.fields.items()), it.unique, it.ready] for it in value]
+            elif options.get("repair"):
+                value = [[*it, it.repaired] for it in value]
             return {"result": value}
         target = self.collections.setdefault(order["name"], self.db.collection(order["name"]))
         target, calls = target.within(txn) if txn else target, [call(**it) for it in json.loads(order["calls"])]

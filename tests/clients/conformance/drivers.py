@@ -18,6 +18,7 @@ from cluster import ROOT
 HERE = pathlib.Path(__file__).resolve().parent
 CLIENTS = ROOT / "api/clients"
 OUTSIDE = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+RELEASE = "ae4b5e5"  # 0.5
 PATIENCE = 180  # seconds until an order counts as hung
 
 BINARY = {"key", "value", "payload", "txn_id"}
@@ -41,11 +42,11 @@ def install_python(folder):
     return [folder / "env/bin/python", shutil.copy(HERE / "driver.py", folder)]
 
 
-def build_javascript(folder: pathlib.Path) -> None:
+def build_javascript(folder: pathlib.Path, clients: pathlib.Path = CLIENTS) -> None:
     options = ["--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline", "--omit=dev"]
     for name in ("package.json", "package-lock.json"):
         shutil.copy(ROOT / "tests/clients/libraries" / name, folder)
-    run("npm", "install", *options, run("npm", "pack", "--silent", CLIENTS / "javascript", cwd=folder), cwd=folder)
+    run("npm", "install", *options, run("npm", "pack", "--silent", clients / "javascript", cwd=folder), cwd=folder)
 
 
 def install_javascript(folder):
@@ -66,6 +67,29 @@ def install_c(folder):
     return [os.environ.get("LIGHTCONE_DRIVER_C", ROOT / "bazel-bin/tests/clients/conformance/driver_c")]
 
 
+def unpack_release(folder):
+    """Returns the folder of release 0.5's drivers. Its clients are at the usual place relative to it."""
+    archive = folder / "release.tar"
+    run("git", "archive", "-o", archive, RELEASE, "api/clients", "tests/clients", cwd=os.environ.get("LIGHTCONE_CHECKOUT", ROOT))
+    run("tar", "-xf", archive, cwd=folder)
+    return folder / "tests/clients/conformance"
+
+
+def install_released_python(folder):
+    return ["env", f"PYTHONPATH={folder}/api/clients/python", sys.executable, "-P", unpack_release(folder) / "driver.py"]
+
+
+def install_released_javascript(folder):
+    driver = unpack_release(folder) / "driver.mjs"
+    build_javascript(folder, folder / "api/clients")
+    return [os.environ.get("LIGHTCONE_NODE", "node"), shutil.copy(driver, folder)]
+
+
+def install_released_go(folder):
+    run(unpack_release(folder) / "build_go", folder / "driver", cwd=folder)
+    return [folder / "driver"]
+
+
 _installing = threading.Lock()
 
 
@@ -78,7 +102,8 @@ def _installed(install):
 
 def program_of(client):
     install, *arguments = {"C": [install_c], "Python": [install_python, "blocking"], "Asyncio": [install_python, "asyncio"],
-                           "JavaScript": [install_javascript], "Go": [install_go]}[client]
+                           "JavaScript": [install_javascript], "Go": [install_go], "ReleasedPython": [install_released_python, "blocking"],
+                           "ReleasedJavaScript": [install_released_javascript], "ReleasedGo": [install_released_go]}[client]
     with _installing:
         return [*_installed(install), *arguments]
 

@@ -12,6 +12,7 @@ import grpc
 
 from case import BATCHED, LONG, MIB, SHORT, add, emit, for_clients, put
 from cluster import free_ports, wait
+from collection_calls import CLIENTS, Collection
 from relay import Message, Relay
 from stubs import pb
 
@@ -38,7 +39,7 @@ def harms_of(message):
             harms.update(conflict=refusal("ABORTED_RETRY", "RUN_AGAIN"), full=refusal("NO_SPACE", "NEXT_NODE"))
     elif message.method in ("Scan", "Watch", "Subscribe", "Observe"):
         harms.update(drained=refusal("UNAVAILABLE", "NEXT_NODE"), stalled=refusal("DEADLINE_EXCEEDED", "NEXT_NODE"))
-    elif message.method in ("Commit", "Batch", "Acquire") or message.method == "Transact" and message.body.HasField("committed"):
+    elif message.method in ("Commit", "DocWrite", "Batch", "Acquire") or message.method == "Transact" and message.body.HasField("committed"):
         harms.update(unknown=refusal("UNKNOWN_OUTCOME", "RESOLVE"))
     return harms
 
@@ -376,7 +377,21 @@ class ResumingByKey:
         self.assertEqual((db.scan(b"a", reverse=True), plan.has_harmed), ([(b"ab", b""), (b"a", b"")], True))
 
 
+class Collections:
+    play, sweep = Sweeps.play, Sweeps.sweep
+
+    def test_the_calls_of_a_collection(self):
+        def scenario(db, suffix):
+            users = Collection(db, name := suffix.decode())
+            users.insert(1, {"n": 0})
+            self.assertEqual([users.update(1, add={"n": 1}), users.keys()], [{"n": 1}, [1]])
+            db.transact(lambda ask: Collection(ask, name).update(1, add={"n": 1}))
+            return lambda: self.assertEqual(self.stored.get(b"\x02%b\x00\x02doc\x00\x15\x01" % suffix), b'{"n":2}')
+        self.sweep(scenario)
+
+
 for_clients(globals(), Faults)
 for_clients(globals(), ResumingByKey, ("C",), "ResumingByKey")
 for_clients(globals(), Calls, BATCHED)
 for_clients(globals(), LargeCommits, ("C",), "LargeCommits")
+for_clients(globals(), Collections, [*CLIENTS, *(f"Batched{client}" for client in CLIENTS)], "Collections")

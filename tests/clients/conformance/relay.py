@@ -36,9 +36,9 @@ class Message:
         """Returns the requests in this message that can write."""
         if not self.is_request:
             return []
-        if self.method in ("Commit", "Acquire"):
+        if self.method in ("Commit", "DocWrite", "Acquire"):
             return [self.body]
-        return self.items("commit") + [step for step in self.steps() if step.HasField("commit")]
+        return self.items("commit") + self.items("doc_write") + [step for step in self.steps() if step.HasField("commit")]
 
     def forward(self):
         """Passes the message on, with any changes to `body`."""

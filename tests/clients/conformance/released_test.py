@@ -8,6 +8,7 @@ import faults_test
 import reset_test
 from case import COMMANDS, LIBRARIES, Keyspace, for_clients, start_cluster
 from cluster import LIGHTCONED, ROOT, run_daemon
+from collection_calls import CLIENTS, Collection
 
 PROGRAM = subprocess.check_output([ROOT / "tests/upgrade/former", "ae4b5e5"], text=True).strip() + "/lightconed"
 AT_VERSION_12 = "dev_max_cluster_version: 12"
@@ -25,6 +26,15 @@ class OldCluster:
     def test_a_cluster_below_version_13_is_refused(self):
         refusal = self.fails("NOT_SUPPORTED", lambda: self.connect().increment(b"a"))
         self.assertRegex(refusal.message, "release 0.5 at cluster version 12.*lightcone cluster upgrade")
+        self.assertEqual(self.stored.rows(), {})
+
+
+class Collections:
+    def test_the_calls_name_the_upgrade(self):
+        users = Collection(db := self.connect())
+        for method, *arguments in (("get", 1), ("insert", 1, {}), ("find",), ("create_index", "a", [["a", "string"]])):
+            self.assertIn("lightcone cluster upgrade", self.fails("NOT_SUPPORTED", getattr(users, method), *arguments).message)
+        self.fails("NOT_SUPPORTED INVALID_ARGUMENT", db.transact, lambda ask: Collection(ask).insert(1, {}))
         self.assertEqual(self.stored.rows(), {})
 
 
@@ -47,4 +57,5 @@ class MigrationTest(reset_test.Resets):
 
 
 for_clients(globals(), Cases, ("C", "Python", "JavaScript", "Go"), program=PROGRAM)
+for_clients(globals(), Collections, [*CLIENTS, *(f"Batched{client}" for client in CLIENTS)], "Collections", program=PROGRAM)
 for_clients(globals(), OldCluster, LIBRARIES + COMMANDS, "OldCluster")
