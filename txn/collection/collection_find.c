@@ -11,6 +11,7 @@
 // caller may then read the rest of the range at this snapshot without uncertainty checks.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/shard/shard_home.h"
 #include "txn/collection/collection_entries.h"
 #include "txn/collection/collection_key.h"
 #include "txn/collection/collection_pending.h"
@@ -395,6 +396,12 @@ static enum status plan_index(struct find *self, const struct collection_find *f
             why, "", SLICE_EMPTY, "collection %s has no index \"%s\"; create it with create_index",
             collection_show_root(self->keys.root).text, collection_show(find->index).text);
         return STATUS_NOT_FOUND;
+    }
+    // Only a raw write or a restore by release 0.5 can have put it there.
+    if (shard_key_is_in_home(self->keys.root)) {
+        (void)collection_index_reject(why, self->index, "",
+                                      "an active-active keyspace cannot have indexes; drop it");
+        return STATUS_NOT_SUPPORTED;
     }
     if (!self->index->is_ready) {
         (void)collection_index_reject(

@@ -390,11 +390,14 @@ class RawTest(OneNodeCase):
     def test_only_ordinary_keyspaces_have_indexes(self):
         cli("keyspace", "create", "homes", "--everywhere", "--replicas", "1", address=self.node.rpc)
         self.create("records", etcd=True)
+        schema = get(self.node, self.name, SCHEMA)
         for self.name in ("records", "homes@region1"):
             self.assertEqual(self.error(self.create_index, "email", email="string").action, pb.ACTION_GIVE_UP)
             self.write(insert("ann", {"n": 1}), replace("bob", {}))
             self.write(update("ann", add={"n": 1}), mutation("bob", delete=True))
             self.assertEqual((self.value("ann"), self.find(), self.rejection(insert("ann", {}))), ({"n": 2}, ["ann"], (0, "ALREADY_EXISTS", "")))
+        put(self.node, self.name, SCHEMA, schema)  # Nothing guards a home.
+        self.assertEqual(self.error(self.find, "email", "a").status, "NOT_SUPPORTED")
 
 
 class RestoreTest(OneNodeCase):
@@ -418,6 +421,7 @@ class RestoreTest(OneNodeCase):
             check()
         cut = run("restore", folder, "--into", self.name, "--replace", "--tuples", "--prefix", '["users","doc"]', check=False)
         self.assertIn("only part of collection", cut.stderr)
+        self.assertIn("collection with indexes", run("restore", folder, "--into", "homes", "--homes", "region1", check=False).stderr)
         self.name = original + "-copy"
         run("restore", folder, "--into", self.name)
         check()

@@ -15,6 +15,7 @@ lightcone_cc_library(
         "//api/tools/backup/staging",
         "//dataplane/base",
         "//dataplane/shard",
+        "//txn/collection:format",
         "//txn/command",
         "//txn/crdt",
     ],

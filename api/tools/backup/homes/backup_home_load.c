@@ -8,8 +8,12 @@
 #include "api/toolkit/session/home.h"
 #include "api/tools/backup/homes/backup_homes_internal.h"
 #include "api/tools/backup/live/backup_live.h"
+#include "txn/collection/collection_key.h"
+#include "txn/collection/collection_schema.h"
 #include "txn/command/command_merge.h"
 #include "txn/crdt/crdt.h"
+
+#include <string.h>
 
 enum { OUTSTANDING = 8192, RETRY_MS = 120000 };
 
@@ -126,6 +130,25 @@ static enum status spread_set(struct loading *self, const struct store_row *row,
 
 // --- Writing
 
+// A home's own backup passes, or it could never be restored.
+static bool brings_indexes(const struct loading *self, const struct store_row *row) {
+    if (row->key.size > SHARD_USER_KEY_SIZE_MAX ||
+        json_object_get(self->load->spec->of->definition, "home") != NULL) {
+        return false;
+    }
+    uint8_t stored[SHARD_KEY_SIZE_MAX];
+    shard_keyspace_prefix(1, stored);
+    memcpy(stored + SHARD_KEYSPACE_PREFIX_SIZE, row->key.data, row->key.size);
+    const struct collection_key key =
+        collection_key_classify(slice_make(stored, SHARD_KEYSPACE_PREFIX_SIZE + row->key.size));
+    struct collection_schema *schema = NULL;
+    const bool has_indexes = key.kind == COLLECTION_KEY_SCHEMA &&
+                             collection_schema_parse(key.root, row->value, &schema) == STATUS_OK &&
+                             schema->index_count > 0;
+    collection_schema_unref(schema);
+    return has_indexes;
+}
+
 // `present` is the staging keyspace's row, or empty. A failed pipeline reports its own error.
 static enum status write_row(struct loading *self, const struct store_row *row,
                              const struct store_row *present) {
@@ -133,6 +156,11 @@ static enum status write_row(struct loading *self, const struct store_row *row,
     if (row->expires_at != 0) {
         return err_set(self->err, STATUS_FAILED_PRECONDITION,
                        "the source has expiring keys, which an active-active keyspace cannot hold");
+    }
+    if (brings_indexes(self, row)) {
+        return err_set(self->err, STATUS_FAILED_PRECONDITION,
+                       "the source has a collection with indexes, which an active-active keyspace "
+                       "cannot maintain: drop them, and restore a later backup");
     }
     backup_throttle(&self->throttle, row);
     if (is_counter(row)) {
