@@ -245,6 +245,8 @@ class MissedDefinitionTest(unittest.TestCase):
         create_new(self.first)
         for line in ("grant remove fired", "keyspace alter local --ttl 1000h", f"backup create new --to {self.folder}"):
             self.cli(line)
+        # A cluster backup waits only briefly for all keyspaces together, and may give up before it reaches the partitioned node.
+        self.cli(f"backup create local --to {self.folder}", self.stale_first)
         create = f"--certs {self.cluster.root} backup create --all --to {self.folder}".split()
         cli(*create, address=self.stale_first, check=False)
         self.lose_the_quorum()
