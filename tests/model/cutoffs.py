@@ -12,8 +12,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 SCHEMA, DOCUMENT = KEYS = (0, 1)
-LEAD = 4  # of a cutoff, ahead of the changer's clock
-SKEW = 6  # of a clock that jumps
+LEAD = 10  # of a cutoff, ahead of the changer's clock
+SKEW = 12  # of a clock that jumps
 
 # The changes of a run, in order, and its numbers of clock jumps and of splits or merges.
 # change: by rule 9. unaware: by a gateway that has not heard of version 14. range: a range delete, or an in-place restore.
@@ -225,8 +225,8 @@ class Model:
             yield Shard((SCHEMA,), now, left.cutoff), Shard((DOCUMENT,), now, cutoff)
             return
         yield (Shard(KEYS, now, self.merged(left.cutoff, right.cutoff, now)),)
-        if not right.cutoff:  # it merges with a neighbor outside the collection, which has an old cutoff
-            yield left, Shard((DOCUMENT,), right.clock + 1, self.merged(0, 1, right.clock + 1))
+        # A neighbor with an old cutoff, and none of the modeled keys, absorbs the document's shard.
+        yield left, Shard((DOCUMENT,), right.clock + 1, self.merged(1, right.cutoff, right.clock + 1))
 
     def successors(self, state: State) -> Iterator[State]:
         yield from self.write(state)

@@ -154,6 +154,7 @@ enum { FIRST_KEY_SIZE = SHARD_KEYSPACE_PREFIX_SIZE + 1 };
 
 // A range may begin at the keyspace's prefix, which is not a key.
 static struct slice home_key(const struct request *request, uint8_t first[FIRST_KEY_SIZE]) {
+    ASSERT(request->home.data != NULL);
     if (request->home.size >= FIRST_KEY_SIZE) { return request->home; }
     shard_keyspace_prefix(shard_keyspace_of(request->home), first);
     first[SHARD_KEYSPACE_PREFIX_SIZE] = 0;

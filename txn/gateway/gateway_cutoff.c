@@ -159,12 +159,17 @@ void gateway_raise_cutoff(struct gateway *self, struct router_call *call, struct
     drive(raising);
 }
 
+static bool is_guarded(struct gateway *self, struct slice key) {
+    const struct shard_descriptor *shard = gateway_shard_of(self, key);
+    if (shard == NULL) { return false; }
+    const struct gateway_guard *guard = guard_of(self, shard->id);
+    return shard_id_equal(guard->shard, shard->id) && guard->epoch == shard->epoch &&
+           gateway__now(self) < guard->until_ns;
+}
+
 void gateway_guard_schema(struct gateway *self, struct router_call *call) {
-    const struct shard_descriptor *shard = gateway_shard_of(self, call->key);
-    const struct gateway_guard *guard = shard != NULL ? guard_of(self, shard->id) : NULL;
     call->key_high = SLICE_EMPTY;
-    if (guard != NULL && shard_id_equal(guard->shard, shard->id) && guard->epoch == shard->epoch &&
-        gateway__now(self) < guard->until_ns) {
+    if (is_guarded(self, call->key)) {
         reset(call);
         gateway__end_call(call, STATUS_OK, "");
         return;

@@ -54,6 +54,8 @@ static struct slice relying(uint64_t id, char letter, struct hlc_ts schema_at) {
 
 static struct command_outcome run(struct slice commit) {
     const struct apply_result result = submit('a', commit);
+    assert_int_not_equal(result.status, STATUS_INVALID_ARGUMENT);
+    assert_int_not_equal(result.status, STATUS_ABORTED_RETRY);
     return fixture_outcome(&result);
 }
 
