@@ -166,6 +166,7 @@ static void lc_take_result(uint64_t kept, struct lc_result *out) {
         break;
     case LC_RESULT_ABORTED:
         out->status = STATUS_CANCELLED;
+        out->known = true;
         break;
     case LC_RESULT_REFUSED:
     default:

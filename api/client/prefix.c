@@ -3,8 +3,10 @@
 // from the last key, so it does not walk over the tombstones of earlier steps.
 #include "api/client/client_internal.h"
 #include "api/client/lightcone_prefix.h"
+#include "api/client/lightcone_warning.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
 #include <string.h>
 
@@ -54,6 +56,7 @@ struct step {
     struct bytes *keys[STEP_KEYS];
     struct lc_mutation deletes[STEP_KEYS];
     uint32_t count;
+    uint32_t commit_count_max;
 };
 
 static void step_reset(struct step *self) {
@@ -85,6 +88,30 @@ static enum status step_advance(struct step *self, struct lc_client *client, uin
     return st;
 }
 
+// The node also deletes the index entries of documents, which may not fit in the same commit.
+static enum status step_commit(struct step *self, struct lc_client *client, uint32_t keyspace,
+                               uint64_t *deleted, struct err *err) {
+    for (uint32_t done = 0; done < self->count;) {
+        const uint32_t count = (uint32_t)min_u64(self->count - done, self->commit_count_max);
+        const struct lc_commit commit = {
+            .keyspace = keyspace, .mutations = self->deletes + done, .mutation_count = count};
+        struct lc_reply reply;
+        (void)!lc_commit_wait(client, &commit, 0, &reply);
+        if (count > 1 && reply.result.outcome == LC_ABORTED &&
+            slice_equal(lc_result_reason(&reply.result),
+                        SLICE_LITERAL(PROTO_REASON_TOO_MANY_ENTRIES))) {
+            lc_reply_free(&reply);
+            self->commit_count_max = count / 2;
+            continue;
+        }
+        const enum status st = lc__reply_to_err(&reply, err);
+        if (st != STATUS_OK) { return st; }
+        done += count;
+        *deleted += count;
+    }
+    return STATUS_OK;
+}
+
 enum status lc_clear_prefix(struct lc_client *self, uint32_t keyspace, struct slice prefix,
                             uint64_t *out_deleted, struct err *err) {
     *out_deleted = 0;
@@ -93,16 +120,11 @@ enum status lc_clear_prefix(struct lc_client *self, uint32_t keyspace, struct sl
                        "the prefix is empty, which would delete every key of the keyspace");
     }
     struct step *step = mem_alloc(sizeof(*step));
+    step->commit_count_max = STEP_KEYS;
     enum status st = STATUS_OK;
     do {
         st = step_advance(step, self, keyspace, prefix, err);
-        if (st != STATUS_OK || step->count == 0) { break; }
-        const struct lc_commit commit = {
-            .keyspace = keyspace, .mutations = step->deletes, .mutation_count = step->count};
-        struct lc_reply reply;
-        (void)!lc_commit_wait(self, &commit, 0, &reply);
-        st = lc__reply_to_err(&reply, err);
-        if (st == STATUS_OK) { *out_deleted += step->count; }
+        if (st == STATUS_OK) { st = step_commit(step, self, keyspace, out_deleted, err); }
     } while (st == STATUS_OK && step->count == STEP_KEYS);
     step_reset(step);
     mem_free(step);

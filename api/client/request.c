@@ -305,7 +305,7 @@ void lc__request_end(struct lc_request *request, struct lc_result *result) {
         result->message = slice_from_string(status_text(result->status));
     }
     if (commit && result->status != STATUS_OK && result->status != STATUS_CONDITION_FAILED) {
-        result->outcome = request->maybe_applied ? LC_UNKNOWN : LC_ABORTED;
+        result->outcome = request->maybe_applied && !result->known ? LC_UNKNOWN : LC_ABORTED;
         if (request->maybe_applied && lc__is_refusal(result->status)) {
             result->status = STATUS_UNKNOWN_OUTCOME;
         }
