@@ -13,6 +13,7 @@ lightcone_cc_library(
         "//api/cli/access",
         "//api/cli/cluster",
         "//api/cli/dev",
+        "//api/cli/doc",
         "//api/cli/help",
         "//api/cli/keyspace",
         "//api/cli/kv",

@@ -69,6 +69,7 @@ const struct command_noun commands_nouns[] = {
     {"whoami", "show your user name and grants"},
     {"op", "inspect and cancel cluster operations"},
     {"kv", "read, write, import and export keys"},
+    {"doc", "read and write documents, and manage their indexes"},
     {"query", "run SQL queries over collections"},
     {"txn", "run and inspect transactions"},
     {"outbox", "manage and deliver outbox messages"},

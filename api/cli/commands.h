@@ -126,6 +126,17 @@ extern const struct command_table commands_table;
     X(kv_export)             \
     X(kv_checksum)           \
     X(kv_verify)             \
+    X(doc_get)               \
+    X(doc_insert)            \
+    X(doc_put)               \
+    X(doc_update)            \
+    X(doc_delete)            \
+    X(doc_find)              \
+    X(doc_count)             \
+    X(doc_index_list)        \
+    X(doc_index_create)      \
+    X(doc_index_drop)        \
+    X(doc_index_verify)      \
     X(query)                 \
     X(txn_run)               \
     X(txn_list)              \

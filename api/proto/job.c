@@ -16,7 +16,7 @@
 
 // A longer interval would raise the JobStalled alert.
 enum { INTERVAL_MS_MIN = 1000, INTERVAL_MS_MAX = 120000, CONCURRENCY_MAX = 4096 };
-enum { TIMEOUT_MS_MAX = 3600000 };
+enum { TIMEOUT_MS_MAX = 3600000, COLLECTION_SIZE_MAX = 2048 };
 #define KEEP_MS_MIN UINT64_C(3600000)
 #define KEEP_MS_MAX (UINT64_C(3650) * 24 * 3600000)
 
@@ -34,6 +34,7 @@ enum {
     TYPE_SHARED,
     TYPE_FLAG,
     TYPE_FILE,
+    TYPE_NAME,
     TYPE_TOPIC,
     TYPE_IDS,
     TYPE_COUNT,
@@ -150,6 +151,13 @@ static const char *value_fault(const Lightcone__V1__JobSpec *spec) {
     if (spec->skip[strspn(spec->skip, "0123456789abcdef,")] != '\0') {
         return "--skip must be a list of event IDs";
     }
+    if (spec->collection[0] != '\0' && spec->start.len + spec->end.len > 0) {
+        return "--collection cannot be used with a key range";
+    }
+    if (strlen(spec->collection) > COLLECTION_SIZE_MAX ||
+        !utf8_is_valid(slice_from_string(spec->collection))) {
+        return "--collection must be at most 2048 bytes of UTF-8";
+    }
     const bool is_empty =
         spec->end.len > 0 && slice_compare(key_of(spec->start), key_of(spec->end)) >= 0;
     return is_empty ? "--start must be less than --end" : NULL;
@@ -192,7 +200,8 @@ enum status proto_job_check_replacement(const Lightcone__V1__JobSpec *old,
     const bool moves = spec->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_BACKUP &&
                        strcmp(old->destination, spec->destination) != 0;
     if (old->kind == spec->kind && !moves && strcmp(old->topic, spec->topic) == 0 &&
-        old->scan == spec->scan && slice_equal(key_of(old->start), key_of(spec->start)) &&
+        strcmp(old->collection, spec->collection) == 0 && old->scan == spec->scan &&
+        slice_equal(key_of(old->start), key_of(spec->start)) &&
         slice_equal(key_of(old->end), key_of(spec->end))) {
         return STATUS_OK;
     }

@@ -39,4 +39,5 @@
     X(timeout_ms, "timeout", SHARED, ALL, "", NEEDS_14)                                            \
     X(any_region, "any-region", FLAG, ALL,                                                         \
       "let runners take the job even outside the --regions of its keyspaces", NEEDS_14,            \
-      .is_withheld = true)
+      .is_withheld = true)                                                                         \
+    X(collection, "collection", NAME, FEED, "send the documents of this collection", NEEDS_14)

@@ -18,6 +18,7 @@ lightcone_cc_library(
         "//dataplane/hlc",
         "//dataplane/shard",
         "//deploy/bazel/sys:pthread",
+        "//txn/collection:format",
         "//txn/command",
     ],
 )

@@ -3,6 +3,7 @@
 #include "api/cli/recover/recover.h"
 #include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/document.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/progress.h"
 #include "api/toolkit/formats/output.h"
@@ -22,6 +23,7 @@ enum { PAGE_ROWS = 4096 };
 struct export {
     struct cli *cli;
     FILE *file;
+    const struct range *range;
     bool is_lossy;         // what a file cannot hold is left out, and not refused
     bool marks_permanent;  // an import would otherwise give those keys the default TTL
     int write_error;       // errno of the write that failed; 0 = none did
@@ -29,17 +31,8 @@ struct export {
     struct writer writer;
     uint64_t rows_with_others;
     uint64_t rows_with_leases;
+    uint64_t stray_rows;  // in a collection, but not documents
 };
-
-static enum cli_exit write_plain_row(void *ctx, const struct rows_row *row) {
-    struct export *self = ctx;
-    struct rows_row shown = *row;
-    shown.as_tuple = self->cli->tuples;
-    shown.names_end = self->marks_permanent && row->type == 0;
-    self->write_error = writer_add(&self->writer, &shown);
-    progress_show(&self->progress, self->writer.count, 0);
-    return self->write_error == 0 ? CLI_OK : CLI_FAILED;
-}
 
 static enum cli_exit refuse_key(struct export *self, struct slice key, const char *what,
                                 const char *hint) {
@@ -47,6 +40,34 @@ static enum cli_exit refuse_key(struct export *self, struct slice key, const cha
     return cli_fail_text(
         self->cli, STATUS_FAILED_PRECONDITION,
         arena_format("key %.100s has %s, which an export cannot hold", key_quote(key), what), hint);
+}
+
+// A raw write may have stored anything among the documents.
+static bool is_document(const struct rows_row *row) {
+    struct buf key;
+    buf_init(&key, TEXT_BUF_MAX);
+    const bool fits =
+        row->type == 0 && document_key_add_json(&key, row->key) && document_is_object(row->value);
+    buf_deinit(&key);
+    return fits;
+}
+
+static enum cli_exit write_plain_row(void *ctx, const struct rows_row *row) {
+    struct export *self = ctx;
+    struct rows_row shown = *row;
+    shown.key = range_primary(self->range, row->key);
+    shown.as_tuple = self->cli->tuples;
+    shown.is_document = self->range->collection != NULL;
+    shown.names_end = self->marks_permanent && row->type == 0;
+    if (shown.is_document && !is_document(&shown)) {
+        self->stray_rows++;
+        return self->is_lossy ? CLI_OK
+                              : refuse_key(self, row->key, "a row that is not a document",
+                                           "export without --collection, or skip it with --lossy");
+    }
+    self->write_error = writer_add(&self->writer, &shown);
+    progress_show(&self->progress, self->writer.count, 0);
+    return self->write_error == 0 ? CLI_OK : CLI_FAILED;
 }
 
 // In an etcd keyspace, the scan is raw: only that shows a key's lease.
@@ -128,7 +149,8 @@ static enum cli_exit check_home(struct cli *cli, bool is_lossy) {
 static enum cli_exit export_to(struct cli *cli, const struct range *range, uint64_t at,
                                struct writer_options format, FILE *file) {
     const bool rescues = args_flag(&cli->args, "rescue");
-    struct export export = {cli, file, .is_lossy = rescues || args_flag(&cli->args, "lossy")};
+    struct export export = {cli, file, range,
+                            .is_lossy = rescues || args_flag(&cli->args, "lossy")};
     enum cli_exit exit =
         session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0),
                                                        .keeps_node = rescues});
@@ -137,6 +159,7 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
     const bool has_records = shard_has_records(cli->session->keyspace);
     lc_set_raw(cli->session->client, has_records && !rescues);
     export.marks_permanent = may_have_default_ttl(cli->session);
+    format.has_documents = range->collection != NULL;
     writer_init(&export.writer, file, format);
     progress_init(&export.progress, cli, "rows");
     struct range_walk walk = {.one_snapshot = !rescues,
@@ -156,6 +179,10 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
     if (exit == CLI_OK) { home_warn_of_omitted(cli, cli->session->home, export.rows_with_others); }
     if (exit == CLI_OK && has_records && (rescues || export.rows_with_leases > 0)) {
         cli_warn(cli, "warning: the export omits leases, so imported keys never expire");
+    }
+    if (exit == CLI_OK && export.stray_rows > 0) {
+        cli_warn_always(cli, "warning: rows omitted because they are not documents: %" PRIu64,
+                        export.stray_rows);
     }
     writer_deinit(&export.writer);
     return exit == CLI_OK && rescue.missing > 0 ? CLI_PARTIAL : exit;
@@ -230,6 +257,8 @@ static enum cli_exit run(struct cli *cli) {
 
 static const struct args_option options[] = {
     RANGE_OPTIONS,
+    DOCUMENT_OPTION_COLLECTION(
+        "export only the documents of this collection, as {\"key\": ..., \"document\": {...}}"),
     {.name = "at",
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP",
@@ -240,8 +269,8 @@ static const struct args_option options[] = {
              "commits may be missing; exits with 4 if a key range is"},
     {.name = "lossy",
      .kind = ARGS_FLAG,
-     .help = "leave out concurrent values and etcd leases instead of failing, and accept a home "
-             "that is catching up"},
+     .help = "leave out concurrent values, etcd leases and a collection's rows that are not "
+             "documents instead of failing, and accept a home that is catching up"},
     {.name = "format",
      .kind = ARGS_CHOICE,
      .placeholder = "FORMAT",
@@ -270,6 +299,7 @@ const struct cli_command commands_kv_export = {
     .examples = "  lightcone kv export users users.jsonl\n"
                 "  lightcone kv export users users.csv.gz\n"
                 "  lightcone kv export shop shop.jsonl --tuples   # tuple keys as arrays\n"
+                "  lightcone kv export shop orders.jsonl --collection orders\n"
                 "  lightcone kv export users --prefix 4 | head -3\n",
     .operand_min = 1,
     .operand_max = 2,

@@ -1,17 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes a file in many commits. Rows that were imported before a failure stay. Running the import
 // again is safe: rows that are already there are skipped, or with --replace written again.
+#include "api/client/lightcone_collection.h"
 #include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/document.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/progress.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/bulk/bulk.h"
 #include "api/toolkit/bulk/expiry.h"
+#include "api/toolkit/bulk/held_indexes.h"
 #include "api/toolkit/formats/rows_file.h"
 #include "api/toolkit/session/lifetime.h"
 #include "api/toolkit/session/range.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/shard/shard_keyspace.h"
 
@@ -38,6 +42,10 @@ struct import {
     double seconds;
     struct expiry expiry;
     uint64_t expired_count;  // skipped, because writing them would delete live keys
+    struct buf prefix;       // of the documents, with --collection
+    struct rows_collection collection;
+    bool may_have_indexes;  // the keyspace, and so the file's entries and schemas are held back
+    struct held_indexes held;
 };
 
 // Sets whether the key came before. ALREADY_EXISTS if it did with a different row, which would be
@@ -102,6 +110,7 @@ static enum cli_exit precheck_for_home(struct cli *cli, const struct import *sel
     enum cli_exit exit =
         rows_file_open(cli, "", self->file.path, args_text(&cli->args, "format"), &file);
     if (exit != CLI_OK) { return exit; }
+    file.rows.options.collection = self->file.rows.options.collection;
     struct rows_row row;
     struct err err = {0};
     bool end = false;
@@ -151,6 +160,40 @@ static enum status next_row(struct import *self, struct rows_row *out_row, bool 
     return self->is_home ? check_for_home(out_row, err) : check_permanent(self, out_row, err);
 }
 
+// Clears *out_taken if the pipeline has failed.
+static enum status put_row(struct import *self, const struct rows_row *row, bool *out_taken,
+                           struct err *err) {
+    bool expired = false;
+    bool repeats = false;
+    enum status st = expiry_check(&self->expiry, row->key, row->expires_at, &expired, err);
+    if (st == STATUS_OK && !expired) { st = note_key(self, row, &repeats, err); }
+    if (st != STATUS_OK) { return st; }
+    self->expired_count += expired;
+    if (expired) { return STATUS_OK; }
+    const struct pipeline_row put = {row->key,
+                                     row->value,
+                                     row->line,
+                                     (enum lc_merge_type)row->type,
+                                     .repeats = repeats,
+                                     .lifetime = note_end(self, row),
+                                     .deadline = row->expires_at};
+    *out_taken = pipeline_put(self->pipeline, &put);
+    return STATUS_OK;
+}
+
+// Imports the rows that were held back, but belong to no collection after all.
+static enum status put_strays(struct import *self, struct err *err) {
+    enum status st = STATUS_OK;
+    for (bool end = false, taken = true; st == STATUS_OK && !end && taken;) {
+        struct rows_row row;
+        st = held_indexes_next_stray(&self->held, &row, &end, err);
+        if (st == STATUS_OK && !end && (st = put_row(self, &row, &taken, err)) != STATUS_OK) {
+            err_wrap(err, "line %" PRIu64, row.line);
+        }
+    }
+    return st;
+}
+
 // Starts with a row that has been read. Reads on until the file ends, a row is wrong or the
 // pipeline has failed.
 static enum status put_rows(struct import *self, struct rows_row row, struct progress *progress,
@@ -160,29 +203,22 @@ static enum status put_rows(struct import *self, struct rows_row row, struct pro
     rows->lines.input.ctx = self->pipeline;
     enum status st = STATUS_OK;
     for (bool end = false; st == STATUS_OK && !end; st = next_row(self, &row, &end, err)) {
-        bool expired = false;
-        bool repeats = false;
-        st = expiry_check(&self->expiry, row.key, row.expires_at, &expired, err);
-        if (st == STATUS_OK && !expired) { st = note_key(self, &row, &repeats, err); }
+        bool held = false;
+        bool taken = true;
+        if (self->may_have_indexes && rows_may_be_export(rows)) {
+            st = held_indexes_offer(&self->held, &row, &held, err);
+        }
+        if (st == STATUS_OK && !held) { st = put_row(self, &row, &taken, err); }
         if (st != STATUS_OK) {
             err_wrap(err, "line %" PRIu64, row.line);
             return st;
         }
-        self->expired_count += expired;
-        if (expired) { continue; }
-        const struct pipeline_row put = {row.key,
-                                         row.value,
-                                         row.line,
-                                         (enum lc_merge_type)row.type,
-                                         .repeats = repeats,
-                                         .lifetime = note_end(self, &row),
-                                         .deadline = row.expires_at};
-        if (!pipeline_put(self->pipeline, &put)) { return STATUS_OK; }
+        if (!taken) { return STATUS_OK; }
         const uint64_t permille =
             self->file.size == 0 ? 0 : rows->lines.input.bytes_read * 1000 / self->file.size;
         progress_show(progress, rows->count, (uint32_t)permille);
     }
-    return st;
+    return st == STATUS_OK ? put_strays(self, err) : st;
 }
 
 // --- Reports
@@ -203,6 +239,13 @@ static void report_warnings(struct cli *cli, const struct import *self, json_t *
         buf_reset(&text);
         if (!warnings_describe(&self->file.rows.warnings, kind, &text)) { continue; }
         add_warning(cli, text_string(&text), list);
+    }
+    if (self->file.rows.lacking_field != NULL) {
+        add_warning(cli,
+                    arena_format("no column holds the indexed field \"%.100s\", so the documents "
+                                 "lack it",
+                                 self->file.rows.lacking_field),
+                    list);
     }
     if (self->has_forgotten && args_flag(&cli->args, "replace")) {
         add_warning(cli,
@@ -248,6 +291,11 @@ static void print_table(struct cli *cli, const struct import *self, const char *
         (void)fprintf(cli->out, "rows skipped because they have already expired: %s\n",
                       text_format_count(self->expired_count, rows));
     }
+    if (self->held.held_count > 0) {
+        (void)fprintf(cli->out, "index entries and schemas skipped: %s; indexes created: %s\n",
+                      text_format_count(self->held.held_count, rows),
+                      text_format_count(self->held.created_count, size));
+    }
     if (stats->retries > 0) {
         (void)fprintf(cli->out, "retries: %s\n", text_format_count(stats->retries, rows));
     }
@@ -271,6 +319,8 @@ static void print_json(struct cli *cli, const struct import *self, const char *r
                               json_real((double)imported_count(self) / self->seconds));
     report_warnings(cli, self, cli_json_array(object, "warnings"));
     cli_json_u64(object, "rows_existing", self->stats.existing_rows);
+    cli_json_u64(object, "index_rows_skipped", self->held.held_count);
+    cli_json_u64(object, "indexes_created", self->held.created_count);
     cli_print_json(cli, object);
 }
 
@@ -312,7 +362,10 @@ static uint64_t find_vacancy(const struct cli *cli, const struct import *self, s
     struct range prefix;
     buf_init(&prefix.start, TEXT_BUF_MAX);
     buf_init(&prefix.end, TEXT_BUF_MAX);
-    key_template_prefix(&self->file.rows.options.key, &prefix.start);
+    text_add(&prefix.start, buf_slice(&self->prefix));
+    if (self->prefix.size == 0) {
+        key_template_prefix(&self->file.rows.options.key, &prefix.start);
+    }
     range_prefix_end(buf_slice(&prefix.start), &prefix.end);
     const uint64_t snapshot = bulk_find_vacancy(cli->session, first, buf_slice(&prefix.end));
     range_deinit(&prefix);
@@ -338,6 +391,50 @@ static enum cli_exit open_pipeline(struct cli *cli, struct import *self,
     return bulk_open(cli, cli->session, options, &self->pipeline);
 }
 
+static void free_indexes(void *indexes) {
+    lc_indexes_free(indexes);
+}
+
+// Finds the fields that CSV must convert. The arena owns them.
+static enum cli_exit open_collection(struct cli *cli, struct import *self) {
+    const struct lc_collection collection = {cli->session->keyspace,
+                                             args_text(&cli->args, "collection"), cli->timeout_ms};
+    if (collection.name == NULL) { return CLI_OK; }
+    struct err err = {0};
+    if (document_prefix(collection.name, &self->prefix, &err) != STATUS_OK) {
+        return cli_usage(cli, "--collection: %s", err.message);
+    }
+    struct lc_indexes *indexes = arena_own(arena_alloc(1, sizeof(*indexes)), free_indexes);
+    if (lc_index_list(cli->session->client, &collection, NULL, indexes, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, "nothing was imported");
+    }
+    size_t count = 0;
+    for (uint32_t i = 0; i < indexes->count; i++) {
+        count += indexes->items[i].field_count;
+    }
+    struct rows_field *fields = arena_alloc(count + 1, sizeof(*fields));
+    self->collection = (struct rows_collection){buf_slice(&self->prefix), .fields = fields};
+    for (const struct lc_index *it = indexes->items; it < indexes->items + indexes->count; it++) {
+        for (uint32_t i = 0; i < it->field_count; i++) {
+            struct rows_field *field = &fields[self->collection.field_count];
+            field->path = it->fields[i].path;
+            self->collection.field_count += collection_type_parse(
+                slice_from_string(it->fields[i].type), &field->type, &field->is_array);
+        }
+    }
+    self->file.rows.options.collection = &self->collection;
+    return CLI_OK;
+}
+
+static const char *hint_after(const struct import *self) {
+    if (self->held.held_count > 0) {
+        return "the rows before that line were imported, but no indexes; fix it, and run the "
+               "import again";
+    }
+    return imported_count(self) > 0 ? "the rows before that line were imported"
+                                    : "nothing was imported; lightcone help kv import";
+}
+
 static enum cli_exit import_rows(struct cli *cli, const struct session *session,
                                  struct import *self) {
     struct input *input = &self->file.rows.lines.input;
@@ -348,7 +445,10 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     }
     self->file.rows.options.records = shard_has_records(session->keyspace);
     self->is_home = session->home != NULL;
-    enum cli_exit exit = self->is_home ? precheck_for_home(cli, self) : CLI_OK;
+    self->may_have_indexes = !self->is_home && !self->file.rows.options.records &&
+                             session->cluster_version >= CLUSTER_VERSION_COLLECTIONS;
+    enum cli_exit exit = open_collection(cli, self);
+    if (exit == CLI_OK && self->is_home) { exit = precheck_for_home(cli, self); }
     if (exit != CLI_OK) { return exit; }
     if (self->ttl.kind == LIFETIME_DEFAULT &&
         lifetime_default_ms(session, &self->default_ttl_ms, &err) != STATUS_OK) {
@@ -373,14 +473,10 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     self->repeated_count -= self->stats.skipped_rows - self->stats.skipped_keys;
     report_warnings(cli, self, NULL);
     warn_of_ends(cli, self);
-    if (st == STATUS_OK) {
-        report(cli, self);
-        return CLI_OK;
-    }
-    return rows_file_fail(cli, &self->file, &err,
-                          imported_count(self) > 0
-                              ? "the rows before that line were imported"
-                              : "nothing was imported; lightcone help kv import");
+    if (st != STATUS_OK) { return rows_file_fail(cli, &self->file, &err, hint_after(self)); }
+    exit = held_indexes_create(&self->held, cli);
+    if (exit == CLI_OK) { report(cli, self); }
+    return exit;
 }
 
 static enum cli_exit run(struct cli *cli) {
@@ -396,7 +492,11 @@ static enum cli_exit run(struct cli *cli) {
         lifetime_accept_no_ttl(self.ttl);
         keyset_init(&self.keys);
         keyset_init(&self.contents);
+        buf_init(&self.prefix, TEXT_BUF_MAX);
+        held_indexes_init(&self.held);
         exit = import_rows(cli, cli->session, &self);
+        held_indexes_deinit(&self.held);
+        buf_deinit(&self.prefix);
         keyset_deinit(&self.keys);
         keyset_deinit(&self.contents);
     }
@@ -411,6 +511,8 @@ static const struct args_option options[] = {
      .help = "format of the input file: " ROWS_FORMATS,
      .fallback = "auto",
      .choices = ROWS_FORMATS},
+    DOCUMENT_OPTION_COLLECTION("import each row as a document of this collection; in CSV and TSV, "
+                               "indexed fields get their declared types"),
     ROWS_FILE_OPTIONS,
     {.name = "replace",
      .kind = ARGS_FLAG,
@@ -468,6 +570,7 @@ const struct cli_command commands_kv_import = {
     .examples = "  lightcone kv import users users.jsonl\n"
                 "  lightcone kv import users users.csv --key-column email\n"
                 "  lightcone kv import shop orders.csv --key '[\"order\", {id}]'\n"
+                "  lightcone kv import shop orders.csv --collection orders\n"
                 "  lightcone kv import shop orders.txt --backslashes copy --no-header\n"
                 "  apt-cache dumpavail | lightcone kv import packages - --format debian\n"
                 "  lightcone kv export a - | lightcone kv import b -\n",

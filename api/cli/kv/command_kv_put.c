@@ -48,22 +48,9 @@ static enum cli_exit take_value(struct cli *cli, struct buf *out) {
     return CLI_OK;
 }
 
-static enum cli_exit take_lifetime(struct cli *cli, struct lifetime *out) {
-    const char *end = args_text(&cli->args, "expires-at");
-    struct err err = {0};
-    *out = lifetime_ttl(cli);
-    if (end == NULL) { return CLI_OK; }
-    if (args_has(&cli->args, "ttl")) {
-        return cli_usage(cli, "--ttl cannot be used with --expires-at");
-    }
-    return lifetime_parse_end(end, out, &err) == STATUS_OK
-               ? CLI_OK
-               : cli_usage(cli, "--expires-at: %s", err.message);
-}
-
 static enum cli_exit run(struct cli *cli) {
     struct lifetime lifetime = {0};
-    const enum cli_exit exit = take_lifetime(cli, &lifetime);
+    const enum cli_exit exit = lifetime_take(cli, &lifetime);
     if (exit != CLI_OK) { return exit; }
     return write_run(
         cli, (struct write){.mutation = lifetime_put(lifetime, SLICE_EMPTY, SLICE_EMPTY),

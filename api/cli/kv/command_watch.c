@@ -3,6 +3,7 @@
 // once.
 #include "api/client/lightcone_stream.h"
 #include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/document.h"
 #include "api/toolkit/base/interrupt.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/retry.h"
@@ -31,26 +32,49 @@ static void print_json(struct cli *cli, json_t *object) {
     buf_deinit(&line);
 }
 
-static void print(struct cli *cli, const char *kind, const struct lc_change *change,
+static void add_key(const struct watching *self, struct buf *line, struct slice key) {
+    if (self->range.collection == NULL) {
+        key_add_field(self->cli, line, key, '\t');
+        return;
+    }
+    document_key_add_text(line, range_primary(&self->range, key));
+    text_add_string(line, "\t");
+}
+
+static void add_value(const struct watching *self, struct buf *line, struct slice value,
+                      char separator) {
+    if (self->range.collection == NULL || !document_is_object(value)) {
+        cli_add_field(self->cli, line, value, separator);
+        return;
+    }
+    document_add_safely(line, value);
+    text_add(line, slice_make(&separator, 1));
+}
+
+static void print(const struct watching *self, const char *kind, const struct lc_change *change,
                   struct lc_writers writers) {
+    struct cli *cli = self->cli;
     const struct lc_row *row = &change->row;
+    struct buf line;
+    buf_init(&line, TEXT_BUF_MAX);
     if (cli->format == CLI_JSON) {
-        print_json(cli, change_json(cli, kind, change, writers));
+        change_json_add_line(cli, &line,
+                             &(struct change_line){&self->range, kind, change, .writers = writers});
+        (void)fprintf(cli->out, "%s\n", text_string(&line));
+        buf_deinit(&line);
         return;
     }
     char time[TEXT_SIZE];
-    struct buf line;
-    buf_init(&line, TEXT_BUF_MAX);
     text_addf(&line, "%s\t%s\t", text_format_timestamp(row->version, time), kind);
     const bool has_value = row->found || change->old.found;
     const bool shows_writers = args_flag(&cli->args, "writers");
     const char last = shows_writers ? '\t' : '\n';
-    key_add_field(cli, &line, row->key, '\t');
+    add_key(self, &line, row->key);
     if (has_value) {
-        cli_add_field(cli, &line, row->value,
-                      args_flag(&cli->args, "old") || shows_writers ? '\t' : '\n');
+        add_value(self, &line, row->value,
+                  args_flag(&cli->args, "old") || shows_writers ? '\t' : '\n');
     }
-    if (change->old.found) { cli_add_field(cli, &line, change->old.value, last); }
+    if (change->old.found) { add_value(self, &line, change->old.value, last); }
     line.data[line.size - 1] = '\n';
     if (lc_change_expired(change)) {
         line.data[line.size - 1] = '\t';
@@ -69,16 +93,17 @@ static void print(struct cli *cli, const char *kind, const struct lc_change *cha
 }
 
 static enum cli_exit print_row(void *ctx, const struct lc_row *row) {
-    print(ctx, "row", &(struct lc_change){.row = *row}, (struct lc_writers){0});
+    const struct watching *self = ctx;
+    print(self, "row", &(struct lc_change){.row = *row}, (struct lc_writers){0});
     if (interrupt_came()) {
-        return cli_fail_text(ctx, STATUS_CANCELLED, "the scan is incomplete", NULL);
+        return cli_fail_text(self->cli, STATUS_CANCELLED, "the scan is incomplete", NULL);
     }
-    return cli_written(ctx);
+    return cli_written(self->cli);
 }
 
 static enum cli_exit begin(struct watching *self, uint64_t origin) {
     char time[TEXT_SIZE];
-    struct range_walk walk = {.read = {LC_AT, .at = origin}, .row = print_row, .ctx = self->cli};
+    struct range_walk walk = {.read = {LC_AT, .at = origin}, .row = print_row, .ctx = self};
     if (self->from_oldest && origin > 1) {
         cli_warn(self->cli, "the retained history starts after %s",
                  text_format_timestamp(origin, time));
@@ -106,7 +131,7 @@ static enum cli_exit take(struct watching *self, const struct lc_watch *watch,
     if (exit != CLI_OK) { return exit; }
     self->resolved = changes->resolved < self->until ? changes->resolved : self->until;
     for (uint32_t i = 0; i < changes->count && changes->items[i].row.version <= self->until; i++) {
-        print(cli, changes->items[i].row.found ? "put" : "delete", &changes->items[i],
+        print(self, changes->items[i].row.found ? "put" : "delete", &changes->items[i],
               lc_watch_writers(watch, i));
     }
     if (cli->format == CLI_JSON) {
@@ -195,6 +220,8 @@ static enum cli_exit run(struct cli *cli) {
 
 static const struct args_option options[] = {
     RANGE_OPTIONS,
+    DOCUMENT_OPTION_COLLECTION("watch the documents of this collection, or the one with KEY; "
+                               "JSON then has \"key\" and \"document\" as JSON values"),
     {.name = "after",
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP",
@@ -228,6 +255,7 @@ const struct cli_command commands_watch = {
         "JSON.",
     .examples = "  lightcone watch shop --prefix seat/ --scan\n"
                 "  lightcone watch shop seat/1   # not seat/10\n"
+                "  lightcone watch shop --collection orders --format json\n"
                 "  lightcone watch shop --after 2026-11-20T12:00:00Z --old --format json\n",
     .operand_min = 1,
     .operand_max = 2,

@@ -115,6 +115,9 @@ static void report_json(struct cli *cli, const struct cli_error *error, const ch
     if (error->field != NULL && error->field[0] != '\0') {
         cli_json_string(body, "field", error->field);
     }
+    if (error->reason != NULL && error->reason[0] != '\0') {
+        cli_json_string(body, "reason", error->reason);
+    }
     if (error->limit != 0) { cli_json_u64(body, "limit", error->limit); }
     if (error->stock_elsewhere != 0) {
         cli_json_u64(body, "stock_elsewhere", error->stock_elsewhere);

@@ -15,5 +15,6 @@ lightcone_cc_library(
         "//dataplane/hlc",
         "//dataplane/shard",
         "//deploy/bazel/sys:pthread",
+        "//txn/collection:format",
     ],
 )

@@ -2,10 +2,12 @@
 #include "api/toolkit/bulk/bulk.h"
 
 #include "api/toolkit/base/progress.h"
+#include "api/toolkit/base/text.h"
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "txn/collection/collection_key.h"
 
 #include <inttypes.h>
 
@@ -87,7 +89,7 @@ static const char *hint_for(enum status st) {
         return "no existing row was changed; overwrite such rows with --replace, or keep tables "
                "apart with a prefix, as in --key 'PREFIX/{id}'";
     }
-    return st == STATUS_FAILED_PRECONDITION
+    return st == STATUS_FAILED_PRECONDITION || st == STATUS_INVALID_ARGUMENT
                ? "fix the cause first; it is then safe to repeat the command"
                : "run it again: it is safe to repeat rows that were already committed";
 }
@@ -111,10 +113,26 @@ enum cli_exit bulk_close(struct cli *cli, struct pipeline *pipeline, struct pipe
 struct deleting {
     struct pipeline *pipeline;
     struct progress progress;
+    struct buf key;                    // with a keyspace prefix
+    enum collection_key_kind awaited;  // of the previous key
 };
+
+// The node refuses to delete an index entry before its document, or a schema before its entries.
+// They sort in that order, but commits to different shards overtake each other.
+static void await_earlier_parts(struct deleting *self, struct slice key) {
+    self->key.size = SHARD_KEYSPACE_PREFIX_SIZE;
+    text_add(&self->key, key);
+    enum collection_key_kind kind = collection_key_classify(buf_slice(&self->key)).kind;
+    if (kind == COLLECTION_KEY_POSITION) { kind = COLLECTION_KEY_ENTRY; }
+    if (kind != self->awaited && (kind == COLLECTION_KEY_ENTRY || kind == COLLECTION_KEY_SCHEMA)) {
+        pipeline_drain(self->pipeline);
+    }
+    self->awaited = kind;
+}
 
 static enum cli_exit delete_row(void *ctx, const struct lc_row *row) {
     struct deleting *self = ctx;
+    await_earlier_parts(self, row->key);
     progress_show(&self->progress, pipeline_stats(self->pipeline).rows, 0);
     return pipeline_put(self->pipeline, &(struct pipeline_row){.key = row->key}) ? CLI_OK
                                                                                  : CLI_FAILED;
@@ -128,9 +146,13 @@ enum cli_exit bulk_delete(struct cli *cli, const struct session *session, const 
     enum cli_exit exit = bulk_open(cli, session, options, &self.pipeline);
     if (exit != CLI_OK) { return exit; }
     progress_init(&self.progress, cli, "keys deleted");
+    buf_init(&self.key, TEXT_BUF_MAX);
+    text_add(&self.key,
+             slice_make((uint8_t[SHARD_KEYSPACE_PREFIX_SIZE]){0}, SHARD_KEYSPACE_PREFIX_SIZE));
     exit = range_walk(cli, session, range,
                       &(struct range_walk){.keys_only = true, .row = delete_row, .ctx = &self});
     progress_end(&self.progress);
+    buf_deinit(&self.key);
     struct pipeline_stats stats;
     const enum cli_exit closed = bulk_close(cli, self.pipeline, &stats);
     *out_count = stats.rows;

@@ -10,6 +10,7 @@
 // So while ascending keys fill a vacant range, a commit only claims that its part is unchanged.
 #include "api/toolkit/bulk/pipeline.h"
 
+#include "api/client/lightcone_warning.h"
 #include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/progress.h"
@@ -34,6 +35,7 @@ enum {
     COMMIT_ROWS_MAX = 1024,
     GUARDED_ROWS_MAX = 1000,      // the keys of one read
     COMMIT_SIZE_MAX = 256 << 10,  // a commit ends with the row that reaches it
+    SHRUNK_ROWS_MIN = 8,
     COMMITS_A_WINDOW = 4,
     FLYING_SIZE_MAX = 4 << 20,
     HELD_SIZE_MAX = 32 << 20,
@@ -76,7 +78,6 @@ struct amount {
 
 struct pipeline {
     struct pipeline_options options;
-    uint32_t commit_rows_max;
     pthread_t sender;
     struct lc_mutation mutations[COMMIT_ROWS_MAX];  // the sender's, like the next three
     struct lc_condition conditions[GUARDED_ROWS_MAX + 1];
@@ -90,6 +91,7 @@ struct pipeline {
     size_t lane_count;
     struct commit *commits;
     uint64_t walks;
+    uint32_t commit_rows_max;
     struct amount held;
     struct amount window;
     bool waits;  // the caller does, for room or for the end
@@ -265,7 +267,14 @@ static void on_condition_failed(struct pipeline *self, struct commit *commit,
 static bool calls_for_halving(const struct pipeline *self, const struct commit *commit,
                               const struct lc_result *result) {
     return result->status == STATUS_INVALID_ARGUMENT || is_refused_delete(self, result) ||
+           slice_equal(lc_result_reason(result), SLICE_LITERAL(PROTO_REASON_INDEXED_COLLECTION)) ||
            (commit->reads && result->status == STATUS_RESOURCE_EXHAUSTED);
+}
+
+// Returns whether the index entries that the node adds have made the commit too large.
+static bool has_too_many_entries(const struct commit *commit, const struct lc_result *result) {
+    return commit->batch.count > 1 && !commit->maybe_applied &&
+           slice_equal(lc_result_reason(result), SLICE_LITERAL(PROTO_REASON_TOO_MANY_ENTRIES));
 }
 
 // A commit in the window is not given up for another one's failure: it has its own time.
@@ -288,6 +297,11 @@ static void settle(struct pipeline *self, struct commit *commit, const struct lc
         release(self, commit);
     } else if (result->status == STATUS_CONDITION_FAILED) {
         on_condition_failed(self, commit, result);
+    } else if (has_too_many_entries(commit, result)) {
+        // Later rows probably have as many. The floor keeps one outlier from slowing them all.
+        self->commit_rows_max = (uint32_t)min_u64(
+            self->commit_rows_max, max_u64(commit->batch.count / 2, SHRUNK_ROWS_MIN));
+        halve(self, commit);
     } else if (commit->by_range && !is_limited &&
                (!passes || result->status == STATUS_ABORTED_RETRY)) {
         guard_each_row(self, commit);

@@ -5,12 +5,14 @@ lightcone_cc_library(
     name = "formats",
     srcs = glob(["*.c"]) + [
         "csv_export.h",
+        "rows_columns.h",
         "rows_internal.h",
     ],
     hdrs = glob(
         ["*.h"],
         exclude = [
             "csv_export.h",
+            "rows_columns.h",
             "rows_internal.h",
         ],
     ),
@@ -18,8 +20,10 @@ lightcone_cc_library(
     deps = [
         "//api/toolkit/base",
         "//dataplane/base",
+        "//dataplane/codec:json",
         "//dataplane/shard",
         "//deploy/bazel/sys:z",
+        "//txn/collection:format",
         "//txn/command",
     ],
 )

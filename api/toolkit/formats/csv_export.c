@@ -4,9 +4,9 @@
 // so those positions are escaped too. A plain number such as -5 is no formula, and is left alone.
 #include "api/toolkit/formats/csv_export.h"
 
+#include "api/toolkit/base/document.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
-#include "api/toolkit/formats/csv.h"
 #include "api/toolkit/formats/rows_internal.h"
 
 #include <ctype.h>
@@ -14,6 +14,9 @@
 
 const char *const csv_export_names[CSV_EXPORT_COUNT] = {"key", "value", "type", "expires_at",
                                                         "lightcone_base64"};
+
+const char *const csv_export_document_names[CSV_EXPORT_DOCUMENT_COUNT] = {"key", "document",
+                                                                          "expires_at"};
 
 // The last column is the key's encoding plus the value's.
 enum { BASE64_KEY = 1, TUPLE_KEY = 2, BASE64_VALUE = 3, BASE64_COUNT = 6 };
@@ -156,14 +159,34 @@ void csv_export_text(struct buf *out, struct slice text) {
     write_text(out, text, false);
 }
 
-void csv_export_header(struct buf *out, char delimiter) {
-    for (size_t i = 0; i < CSV_EXPORT_COUNT; i++) {
+void csv_export_header(struct buf *out, char delimiter, bool of_documents) {
+    const size_t count = of_documents ? CSV_EXPORT_DOCUMENT_COUNT : CSV_EXPORT_COUNT;
+    for (size_t i = 0; i < count; i++) {
         if (i > 0) { text_add(out, slice_make(&delimiter, 1)); }
-        text_add_string(out, csv_export_names[i]);
+        text_add_string(out, (of_documents ? csv_export_document_names : csv_export_names)[i]);
     }
 }
 
+// Neither a key's text nor JSON has a byte that needs base64.
+static void write_document(struct buf *out, char delimiter, const struct rows_row *row) {
+    struct buf key;
+    buf_init(&key, TEXT_BUF_MAX);
+    document_key_add_text(&key, row->key);
+    write_text(out, buf_slice(&key), false);
+    buf_deinit(&key);
+    text_add(out, slice_make(&delimiter, 1));
+    write_text(out, row->value, true);
+    text_add(out, slice_make(&delimiter, 1));
+    char text[TEXT_SIZE];
+    const char *expiry = rows__format_expiry(row, text);
+    text_add_string(out, expiry != NULL ? expiry : "");
+}
+
 void csv_export_row(struct buf *out, char delimiter, const struct rows_row *row) {
+    if (row->is_document) {
+        write_document(out, delimiter, row);
+        return;
+    }
     const size_t start = out->size;
     size_t base64 = write_key(out, row);
     // A spreadsheet that expects another delimiter takes the whole line for one cell. If that
@@ -215,6 +238,16 @@ static enum status read_key(struct rows *rows, struct slice cell, size_t encodin
     return read_bytes(&rows->key, cell, encoding == BASE64_KEY, &rows->scratch) == STATUS_OK
                ? STATUS_OK
                : err_set(err, STATUS_INVALID_ARGUMENT, "\"key\" is not valid base64");
+}
+
+enum status csv_export_read_document(struct rows *rows, const struct csv_record *record,
+                                     struct rows_row *row, struct err *err) {
+    buf_reset(&rows->scratch);
+    read_text(&rows->scratch, csv_trim(csv_field(record, CSV_EXPORT_KEY)));
+    read_text(&rows->value, csv_field(record, CSV_EXPORT_VALUE));
+    const enum status st = document_key_parse(buf_slice(&rows->scratch), &rows->key, err);
+    const struct slice expiry = csv_trim(csv_field(record, CSV_EXPORT_DOCUMENT_COUNT - 1));
+    return st == STATUS_OK && expiry.size > 0 ? rows__parse_expiry(expiry, row, err) : st;
 }
 
 enum status csv_export_read(struct rows *rows, const struct slice cells[CSV_EXPORT_COUNT],

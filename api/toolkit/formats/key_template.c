@@ -4,6 +4,7 @@
 #include "api/toolkit/formats/key_template.h"
 
 #include "api/toolkit/base/arena.h"
+#include "api/toolkit/base/document.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
 
@@ -46,18 +47,10 @@ enum status key_template_parse(const char *text, struct key_template *out, struc
                                     "'order/{id}' or '[\"order\", {id}]'");
 }
 
-// 007 and -0 are not integers, because they would collide with 7 and 0.
-static bool is_integer(struct slice text) {
-    const size_t first = text.data[0] == '-';
-    for (size_t i = first; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9') { return false; }
-    }
-    return text.size > first && (text.data[first] != '0' || text.size == 1);
-}
-
 static enum status add_element(struct buf *out, const struct key_template_field *field,
                                struct key_template_value value, struct err *err) {
-    if (!field->quoted && value.type == KEY_TEMPLATE_INTEGER && !is_integer(value.text)) {
+    if (!field->quoted && value.type == KEY_TEMPLATE_INTEGER &&
+        !document_key_is_integer(value.text)) {
         ARENA_SCOPE;
         const char *name = arena_escape(field->name);
         return err_set(err, STATUS_INVALID_ARGUMENT,

@@ -161,6 +161,9 @@ enum status rows_next(struct rows *self, struct rows_row *out_row, bool *out_end
     if (self->lines.input.failure.status != STATUS_OK) {
         return input_status(&self->lines.input, err);
     }
+    if (st == STATUS_OK && row.line != 0 && self->options.collection != NULL) {
+        st = rows__finish_document(self, err);
+    }
     if (st == STATUS_OK && row.line != 0) { st = check(self, err); }
     if (st != STATUS_OK) {
         err_wrap(err, "line %" PRIu64, row.line);

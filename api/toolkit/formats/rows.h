@@ -11,6 +11,7 @@
 #include "api/toolkit/formats/keyset.h"
 #include "api/toolkit/formats/lines.h"
 #include "api/toolkit/formats/warnings.h"
+#include "txn/collection/collection_value.h"
 #include "txn/command/command_meta.h"
 
 enum {
@@ -34,6 +35,19 @@ enum rows_quotes { ROWS_QUOTES_AUTO, ROWS_QUOTES_CSV, ROWS_QUOTES_NONE };
 // AUTO is like LITERAL, but refuses a file that looks like PostgreSQL's COPY text format.
 enum rows_backslashes { ROWS_BACKSLASHES_AUTO, ROWS_BACKSLASHES_COPY, ROWS_BACKSLASHES_LITERAL };
 
+// A field that an index declares.
+struct rows_field {
+    const char *path;
+    enum collection_type type;
+    bool is_array;
+};
+
+struct rows_collection {
+    struct slice prefix;  // of its documents' keys
+    const struct rows_field *fields;
+    size_t field_count;
+};
+
 // What is left zero is found in the file.
 struct rows_options {
     const char *key_column;   // or member of a JSON object
@@ -47,6 +61,8 @@ struct rows_options {
     bool keep_spaces;  // around unquoted keys, and in aligned columns
     bool tuples;       // a CSV or TSV key that starts with ( or [ is a tuple
     bool records;      // the rows are for a record keyspace
+    // Makes each row a document, under its whole stored key. May be NULL.
+    const struct rows_collection *collection;
 };
 
 struct rows_row {
@@ -57,6 +73,7 @@ struct rows_row {
     bool names_end;
     uint64_t expires_at;  // if it does; 0 = never
     bool as_tuple;        // for writing: decode the key, if it is a tuple
+    bool is_document;     // for writing: the key is a document's own, and the value a JSON object
 };
 
 struct rows {
@@ -66,6 +83,7 @@ struct rows {
     uint64_t count;          // read-only
     uint64_t ends_left_out;  // read-only: objects whose "expires_at" a value column has passed over
     uint64_t fields_hash;    // read-only: of the fields that the template made the last key from
+    const char *lacking_field;  // read-only: the first indexed path that has no column, or NULL
     // private
     bool is_string[KEY_TEMPLATE_FIELDS_MAX];  // those fields in the first row
     struct buf key;

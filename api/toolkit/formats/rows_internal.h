@@ -17,12 +17,31 @@ enum status rows__next_debian(struct rows *self, struct rows_row *row, struct er
 enum status rows__next_table(struct rows *self, struct rows_row *row, struct err *err);
 void rows__describe_table(const struct rows *self, struct buf *out);
 bool rows__is_exported_table(const struct rows_table *table);
+bool rows__is_key_column(const struct rows_table *table, size_t column);
+// Matches "Expires At" with "expires_at".
+bool rows__is_similar(struct slice name, const char *wanted);
 // NULL is allowed.
 void rows__free_table(struct rows_table *table);
 
 // Builds self->key from the template, and inspects the values for warnings.
 enum status rows__build_key(struct rows *self, const struct key_template_value *values,
                             uint64_t line, struct err *err);
+
+// Likewise, with the fields of a valid object.
+enum status rows__build_json_key(struct rows *self, struct slice object, uint64_t line,
+                                 struct err *err);
+// Takes the text of the member "expires_at", which may be absent.
+enum status rows__read_json_expiry(struct slice member, struct rows_row *row, struct err *err);
+
+// With a collection. The first two leave the document's own key in self->key.
+enum status rows__read_document(struct rows *self, struct slice text, struct rows_row *row,
+                                struct err *err);
+enum status rows__take_document_key(struct rows *self, struct slice cell, uint64_t line,
+                                    struct err *err);
+// Makes the stored key, and checks the document.
+enum status rows__finish_document(struct rows *self, struct err *err);
+// Appends an object with the key and the document, and leaves it open.
+void rows__write_document(struct buf *out, const struct rows_row *row);
 
 // Returns 0 for an unknown name.
 uint8_t rows__parse_type(struct slice name);

@@ -158,7 +158,7 @@ static enum status finish_bytes(struct rows *self, const struct object *object, 
 }
 
 // Takes a time that means the same whenever the file is read, so no age. Null is no end.
-static enum status finish_end(struct slice member, struct rows_row *row, struct err *err) {
+enum status rows__read_json_expiry(struct slice member, struct rows_row *row, struct err *err) {
     if (member.size == 0 || slice_equal(member, SLICE_LITERAL("null"))) { return STATUS_OK; }
     if (member.data[0] == '"') { member = slice_make(member.data + 1, member.size - 2); }
     return rows__parse_expiry(member, row, err);
@@ -201,6 +201,11 @@ static enum status finish_put(struct rows *self, const struct object *object, st
     if (type.size > 2) { row->type = rows__parse_type(slice_make(type.data + 1, type.size - 2)); }
     const bool odd_type = type.size > 0 && row->type == 0;
     const struct slice unknown = odd_type ? type : object->other;
+    if (slice_equal(unknown, SLICE_LITERAL("\"document\""))) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "this looks like the export of a collection; import it with --collection "
+                       "NAME, or store whole objects with --key-column key");
+    }
     if (unknown.size > 0) {
         return err_set(
             err, STATUS_INVALID_ARGUMENT,
@@ -208,7 +213,7 @@ static enum status finish_put(struct rows *self, const struct object *object, st
             "as the value, select its key with --key-column NAME or --key TEMPLATE",
             odd_type ? "type" : "field", rows__shown(unknown), (const char *)unknown.data);
     }
-    enum status st = finish_end(object->members[EXPIRES_AT], row, err);
+    enum status st = rows__read_json_expiry(object->members[EXPIRES_AT], row, err);
     if (st == STATUS_OK) { st = finish_bytes(self, object, KEY, err); }
     const struct slice key = object->members[KEY];
     if (st == STATUS_OK && key.size > 0) {
@@ -272,8 +277,8 @@ static enum status find_value(struct rows *self, struct slice object, struct sli
     return STATUS_OK;
 }
 
-static enum status build_key(struct rows *self, struct slice object, uint64_t line,
-                             struct err *err) {
+enum status rows__build_json_key(struct rows *self, struct slice object, uint64_t line,
+                                 struct err *err) {
     ARENA_SCOPE;
     const struct key_template *template = &self->options.key;
     struct key_template_value values[KEY_TEMPLATE_FIELDS_MAX];
@@ -296,7 +301,8 @@ static enum status read_record(struct rows *self, struct slice text, uint64_t li
     enum status st = parse(self, text, &object, err);
     if (st != STATUS_OK) { return st; }
     const bool has_template = names[KEY] == NULL;
-    st = has_template ? build_key(self, text, line, err) : check_member(&object, KEY, err);
+    st = has_template ? rows__build_json_key(self, text, line, err)
+                      : check_member(&object, KEY, err);
     if (st != STATUS_OK) {
         (void)check_shape(self, &object, err);  // which may explain it better
         return st;
@@ -324,6 +330,7 @@ static bool is_put(struct rows *self, struct slice text) {
 // The first object decides whether the file holds puts or records.
 static enum status read_object(struct rows *self, struct slice text, struct rows_row *row,
                                struct err *err) {
+    if (self->options.collection != NULL) { return rows__read_document(self, text, row, err); }
     if (self->count == 0 && self->options.key.count > 0 && self->options.value_column == NULL &&
         is_put(self, text)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
@@ -435,7 +442,7 @@ static void write_member(struct buf *out, const char *lead, struct slice bytes) 
     text_add_string(out, "\"");
 }
 
-void rows_write_jsonl(struct buf *out, const struct rows_row *row) {
+static void write_put(struct buf *out, const struct rows_row *row) {
     const size_t start = out->size;
     text_add_string(out, "{\"key\":");
     if (!row->as_tuple || !tuple_text_format(row->key, out)) {
@@ -446,6 +453,10 @@ void rows_write_jsonl(struct buf *out, const struct rows_row *row) {
     if (rows_type_name(row->type) != NULL) {
         text_addf(out, ",\"type\":\"%s\"", rows_type_name(row->type));
     }
+}
+
+void rows_write_jsonl(struct buf *out, const struct rows_row *row) {
+    (row->is_document ? rows__write_document : write_put)(out, row);
     char text[TEXT_SIZE];
     const char *expiry = rows__format_expiry(row, text);
     if (expiry != NULL) { text_addf(out, ",\"expires_at\":\"%s\"", expiry); }

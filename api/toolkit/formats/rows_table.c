@@ -7,6 +7,7 @@
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/formats/csv.h"
 #include "api/toolkit/formats/csv_export.h"
+#include "api/toolkit/formats/rows_columns.h"
 #include "api/toolkit/formats/rows_internal.h"
 #include "dataplane/base/mem.h"
 
@@ -26,12 +27,14 @@ struct rows_table {
     bool is_export;
     bool is_not_copy;  // the file has a backslash that PostgreSQL would not write
     size_t export_columns[CSV_EXPORT_COUNT];
+    struct rows_columns fields;  // of a document
 };
 
 void rows__free_table(struct rows_table *table) {
     if (table == NULL) { return; }
     buf_deinit(&table->names.text);
     buf_deinit(&table->record.text);
+    rows__columns_deinit(&table->fields);
     mem_free(table);
 }
 
@@ -43,7 +46,7 @@ static struct slice name_of(const struct rows_table *table, size_t column) {
     return csv_trim(csv_field(&table->names, column));
 }
 
-static bool is_key(const struct rows_table *table, size_t column) {
+bool rows__is_key_column(const struct rows_table *table, size_t column) {
     for (size_t i = 0; i < table->key_count; i++) {
         if (table->keys[i] == column) { return true; }
     }
@@ -66,8 +69,15 @@ void rows__describe_table(const struct rows *self, struct buf *out) {
     } else {
         text_escape(out, name_of(table, table->keys[0]), TEXT_LINE);
     }
+    if (self->options.collection != NULL && self->options.key.count == 0 && !table->is_export &&
+        self->count > 0) {
+        text_add_string(out, self->is_string[0] ? " (strings)" : " (integers)");
+    }
     text_add_string(out, "; value: ");
-    if (table->value != NO_COLUMN) {
+    if (table->fields.items != NULL) {
+        text_addf(out, "a document of %zu column%s", table->fields.count,
+                  table->fields.count == 1 ? "" : "s");
+    } else if (table->value != NO_COLUMN) {
         text_escape(out, name_of(table, table->value), TEXT_LINE);
     } else if (table->other_count > 0) {
         text_addf(out, "a JSON object of %zu columns", table->other_count);
@@ -102,8 +112,7 @@ static enum status read_record(struct rows *self, struct csv_record *out, struct
 
 // --- The header
 
-// Matches "Expires At" with "expires_at".
-static bool is_similar(struct slice name, const char *wanted) {
+bool rows__is_similar(struct slice name, const char *wanted) {
     if (name.size != strlen(wanted)) { return false; }
     for (size_t i = 0; i < name.size; i++) {
         const bool is_gap = wanted[i] == '_' && (name.data[i] == ' ' || name.data[i] == '-');
@@ -118,7 +127,7 @@ static size_t find_column(const struct rows_table *table, const char *wanted) {
     for (size_t i = 0; i < table->names.count; i++) {
         const struct slice name = name_of(table, i);
         if (slice_equal(name, slice_from_string(wanted))) { return i; }
-        if (found == NO_COLUMN && is_similar(name, wanted)) { found = i; }
+        if (found == NO_COLUMN && rows__is_similar(name, wanted)) { found = i; }
     }
     return found;
 }
@@ -168,6 +177,33 @@ static enum status choose_export_columns(struct rows *self, struct err *err) {
     return STATUS_OK;
 }
 
+// Recognizes the header that `kv export --collection` writes.
+static bool is_collection_export(const struct rows *self) {
+    const struct rows_options *options = &self->options;
+    bool matches = self->table->names.count == CSV_EXPORT_DOCUMENT_COUNT &&
+                   options->key.count == 0 && options->key_column == NULL &&
+                   options->value_column == NULL;
+    for (size_t i = 0; matches && i < CSV_EXPORT_DOCUMENT_COUNT; i++) {
+        matches =
+            slice_equal(name_of(self->table, i), slice_from_string(csv_export_document_names[i]));
+    }
+    return matches;
+}
+
+static enum status choose_document_columns(struct rows *self, struct err *err) {
+    struct rows_table *table = self->table;
+    if (!table->is_export) {
+        return self->options.value_column != NULL
+                   ? STATUS_OK
+                   : rows__columns_init(&table->fields, self, &table->names, err);
+    }
+    table->value = CSV_EXPORT_VALUE;
+    return is_collection_export(self)
+               ? STATUS_OK
+               : err_set(err, STATUS_INVALID_ARGUMENT,
+                         "this is an export of raw keys; import it without --collection");
+}
+
 static enum status choose_keys(struct rows *self, struct err *err) {
     ARENA_SCOPE;
     struct rows_table *table = self->table;
@@ -196,15 +232,24 @@ static enum status choose_columns(struct rows *self, struct err *err) {
     if (value != NULL && picked == NO_COLUMN) { return no_column(self, value, err); }
     for (size_t i = 0; i < table->names.count; i++) {
         const struct slice name = name_of(table, i);
-        const bool used = name.size > 0 && (value == NULL || i == picked || is_key(table, i));
+        const bool used =
+            name.size > 0 && (value == NULL || i == picked || rows__is_key_column(table, i));
         for (size_t k = i + 1; used && k < table->names.count; k++) {
             if (!slice_equal(name, name_of(table, k))) { continue; }
             return err_set(err, STATUS_INVALID_ARGUMENT, "columns %zu and %zu have the same name",
                            i + 1, k + 1);
         }
-        if (used && !is_key(table, i)) { table->value = table->other_count++ == 0 ? i : NO_COLUMN; }
+        if (used && !rows__is_key_column(table, i)) {
+            table->value = table->other_count++ == 0 ? i : NO_COLUMN;
+        }
     }
     if (value != NULL) { table->value = picked; }
+    if (self->options.collection != NULL) { return choose_document_columns(self, err); }
+    if (is_collection_export(self)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "this looks like the export of a collection; import it with --collection "
+                       "NAME, or store its columns as they are with --key-column key");
+    }
     return table->is_export ? choose_export_columns(self, err) : STATUS_OK;
 }
 
@@ -323,10 +368,11 @@ static enum status check_header(struct rows *self, struct err *err) {
 static enum status read_header(struct rows *self, struct rows_row *row, struct err *err) {
     struct rows_table *table = self->table;
     const enum status st = read_record(self, &table->names, row, err);
-    table->is_export = find_column(table, csv_export_names[CSV_EXPORT_BASE64]) != NO_COLUMN;
+    table->is_export = find_column(table, csv_export_names[CSV_EXPORT_BASE64]) != NO_COLUMN ||
+                       (self->options.collection != NULL && is_collection_export(self));
     if (table->is_export) {
         table->dialect.quotes = ROWS_QUOTES_CSV;
-    } else if (find_column(table, "expires_at") != NO_COLUMN &&
+    } else if (self->options.collection == NULL && find_column(table, "expires_at") != NO_COLUMN &&
                find_column(table, "value") != NO_COLUMN) {
         warnings_add(&self->warnings, WARNINGS_EXPIRY_COLUMN, row->line,
                      SLICE_LITERAL("expires_at"));
@@ -397,7 +443,8 @@ static enum status check_fields(const struct rows *self, struct err *err) {
         struct slice field = i < record->count ? text_trim(csv_field(record, i)) : SLICE_EMPTY;
         // An empty field too many may be the last one of a row that a stray delimiter has shifted.
         if (i >= table->names.count ||
-            (i >= record->count && (name.size > 0 || is_key(table, i) || i == table->value))) {
+            (i >= record->count &&
+             (name.size > 0 || rows__is_key_column(table, i) || i == table->value))) {
             return err_set(
                 err, STATUS_INVALID_ARGUMENT, "found %zu fields, but the first line has %zu%s",
                 record->count, table->names.count,
@@ -420,7 +467,7 @@ static enum status check_fields(const struct rows *self, struct err *err) {
 static void write_object(const struct rows_table *table, struct buf *out) {
     for (size_t i = 0; i < table->names.count; i++) {
         const struct slice name = csv_field(&table->names, i);
-        if (is_key(table, i) || name.size == 0) { continue; }
+        if (rows__is_key_column(table, i) || name.size == 0) { continue; }
         text_add_string(out, out->size == 0 ? "{" : ",");
         json_text_quote(out, name);
         text_add_string(out, ":");
@@ -434,6 +481,9 @@ static void write_object(const struct rows_table *table, struct buf *out) {
 }
 
 static enum status read_exported(struct rows *self, struct rows_row *row, struct err *err) {
+    if (self->options.collection != NULL) {
+        return csv_export_read_document(self, &self->table->record, row, err);
+    }
     struct slice cells[CSV_EXPORT_COUNT];
     for (size_t i = 0; i < CSV_EXPORT_COUNT; i++) {
         const size_t column = self->table->export_columns[i];
@@ -482,6 +532,7 @@ static enum status take_key(struct rows *self, uint64_t line, struct err *err) {
                        "--key '{COLUMN}' to import the text",
                        rows__shown(key), (const char *)key.data);
     }
+    if (self->options.collection != NULL) { return rows__take_document_key(self, key, line, err); }
     warnings_check_key(&self->warnings, line, self->options.keep_spaces ? csv_trim(key) : key);
     text_add(&self->key, key);
     return STATUS_OK;
@@ -523,6 +574,10 @@ enum status rows__next_table(struct rows *self, struct rows_row *row, struct err
         self->options.backslashes == ROWS_BACKSLASHES_AUTO) {
         st = check_escapes(self->table, err);
         if (st != STATUS_OK) { return st; }
+    }
+    if (table->fields.items != NULL) {
+        return rows__columns_write(&table->fields, &table->record, &table->dialect, &self->value,
+                                   err);
     }
     if (table->value != NO_COLUMN) {
         text_add(&self->value, csv_field(&table->record, table->value));

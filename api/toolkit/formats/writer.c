@@ -61,7 +61,7 @@ void writer_init(struct writer *self, FILE *file, struct writer_options options)
     buf_init(&self->text, TEXT_BUF_MAX);
     if (self->format == ROWS_JSON) { text_add_string(&self->text, "["); }
     if (delimiter_of(self) != 0) {
-        csv_export_header(&self->text, delimiter_of(self));
+        csv_export_header(&self->text, delimiter_of(self), options.has_documents);
         text_add_string(&self->text, "\n");
     }
     if (!options.gzip) { return; }

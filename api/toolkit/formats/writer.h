@@ -12,6 +12,7 @@
 struct writer_options {
     enum rows_format format;
     bool gzip;
+    bool has_documents;  // all rows are `is_document`
 };
 
 // What a file name asks for.

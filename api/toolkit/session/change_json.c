@@ -2,6 +2,7 @@
 // Writers are escaped even in a pipe, because the author of a note may want to mislead its reader.
 #include "api/toolkit/session/change_json.h"
 
+#include "api/toolkit/base/document.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/home.h"
@@ -12,6 +13,13 @@ json_t *change_json_event(const char *kind, uint64_t timestamp) {
     json_t *object = json_pack("{s:s}", "kind", kind);
     cli_json_timestamp(object, "timestamp", timestamp);
     return object;
+}
+
+static void add_history(json_t *object, const struct lc_change *change, struct lc_writers writers) {
+    if (lc_row_expires_at(&change->old) != 0) {
+        cli_json_timestamp(object, "old_expires_at", lc_row_expires_at(&change->old));
+    }
+    change_json_writers(object, writers);
 }
 
 json_t *change_json(struct cli *cli, const char *kind, const struct lc_change *change,
@@ -25,11 +33,46 @@ json_t *change_json(struct cli *cli, const char *kind, const struct lc_change *c
     home_json_others(object, "old_others", &change->old);
     if (lc_change_expired(change)) { cli_json_bool(object, "expired", true); }
     if (change->old.found) { cli_json_bytes(object, "old_value", change->old.value); }
-    if (lc_row_expires_at(&change->old) != 0) {
-        cli_json_timestamp(object, "old_expires_at", lc_row_expires_at(&change->old));
-    }
-    change_json_writers(object, writers);
+    add_history(object, change, writers);
     return object;
+}
+
+// Jansson would round the numbers of a document, so it is appended as text.
+static void add_document_line(struct buf *out, const struct change_line *line) {
+    const struct lc_change *change = line->change;
+    json_t *object = change_json_event(line->kind, change->row.version);
+    cli_json_string(object, "collection", line->range->collection);
+    change_json_dump(out, object, JSON_COMPACT);
+    out->size--;
+    document_add_key_member(out, range_primary(line->range, change->row.key));
+    if (change->row.found) { document_add_member(out, "document", change->row.value); }
+    if (change->old.found) { document_add_member(out, "old_document", change->old.value); }
+    object = json_object();
+    if (change->row.found) { lifetime_json(object, lc_row_expires_at(&change->row)); }
+    home_json_others(object, "others", &change->row);
+    home_json_others(object, "old_others", &change->old);
+    if (lc_change_expired(change)) { cli_json_bool(object, "expired", true); }
+    add_history(object, change, line->writers);
+    if (line->more != NULL) { (void)json_object_update_new(object, line->more); }
+    change_json_close(out, object);
+}
+
+void change_json_add_line(struct cli *cli, struct buf *out, const struct change_line *line) {
+    if (line->range->collection != NULL) {
+        add_document_line(out, line);
+        return;
+    }
+    json_t *object = change_json(cli, line->kind, line->change, line->writers);
+    if (line->more != NULL) { (void)json_object_update_new(object, line->more); }
+    change_json_dump(out, object, JSON_COMPACT);
+}
+
+void change_json_close(struct buf *out, json_t *members) {
+    const size_t start = out->size;
+    const bool is_empty = json_object_size(members) == 0;
+    change_json_dump(out, members, JSON_COMPACT);
+    out->data[start] = is_empty ? '}' : ',';
+    out->size -= is_empty;
 }
 
 void change_json_writers(json_t *object, struct lc_writers writers) {

@@ -41,6 +41,19 @@ struct lifetime lifetime_ttl(const struct cli *cli) {
                                        : (struct lifetime){LIFETIME_DEFAULT, 0};
 }
 
+enum cli_exit lifetime_take(struct cli *cli, struct lifetime *out) {
+    const char *end = args_text(&cli->args, "expires-at");
+    struct err err = {0};
+    *out = lifetime_ttl(cli);
+    if (end == NULL) { return CLI_OK; }
+    if (args_has(&cli->args, "ttl")) {
+        return cli_usage(cli, "--ttl cannot be used with --expires-at");
+    }
+    return lifetime_parse_end(end, out, &err) == STATUS_OK
+               ? CLI_OK
+               : cli_usage(cli, "--expires-at: %s", err.message);
+}
+
 struct lc_mutation lifetime_put(struct lifetime self, struct slice key, struct slice value) {
     if (self.kind == LIFETIME_FOR) { return lc_mutation_put_for(key, value, self.amount); }
     if (self.kind == LIFETIME_UNTIL) { return lc_mutation_put_until(key, value, self.amount); }

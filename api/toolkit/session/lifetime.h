@@ -24,6 +24,8 @@ NODISCARD enum status lifetime_parse_ttl(const char *text, struct lifetime *out,
 NODISCARD enum status lifetime_parse_end(const char *text, struct lifetime *out, struct err *err);
 // Reads --ttl; LIFETIME_DEFAULT without it.
 struct lifetime lifetime_ttl(const struct cli *cli);
+// Reads --ttl or --expires-at.
+NODISCARD enum cli_exit lifetime_take(struct cli *cli, struct lifetime *out);
 
 struct lc_mutation lifetime_put(struct lifetime self, struct slice key, struct slice value);
 

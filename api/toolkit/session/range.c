@@ -3,6 +3,7 @@
 // each page, in the client library.
 #include "api/toolkit/session/range.h"
 
+#include "api/toolkit/base/document.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/reason.h"
 #include "api/toolkit/base/text.h"
@@ -89,11 +90,58 @@ static enum cli_exit read_options(struct cli *cli, struct range *out) {
     return exit;
 }
 
+// --- Collections
+
+enum status range_init_collection(const char *collection, struct range *out, struct err *err) {
+    *out = (struct range){.collection = collection};
+    buf_init(&out->start, TEXT_BUF_MAX);
+    buf_init(&out->end, TEXT_BUF_MAX);
+    const enum status st = document_prefix(collection, &out->start, err);
+    out->prefix_size = out->start.size;
+    end_at_suffix(buf_slice(&out->start), UINT8_MAX, &out->end);
+    return st;
+}
+
+struct slice range_primary(const struct range *self, struct slice key) {
+    return slice_make(key.data + self->prefix_size, key.size - self->prefix_size);
+}
+
+enum cli_exit range_read_primary(struct cli *cli, const char *text, struct buf *out) {
+    if (text[0] == '\0') { return cli_usage(cli, "the key is empty"); }
+    struct err err = {0};
+    const bool is_literal = args_flag(&cli->args, "literal");
+    if ((is_literal ? document_key_of_string : document_key_parse)(slice_from_string(text), out,
+                                                                   &err) == STATUS_OK) {
+        return CLI_OK;
+    }
+    return cli_usage(cli, "%s%s", err.message,
+                     is_literal ? "" : "; --literal takes the key as a string");
+}
+
+static enum cli_exit read_collection(struct cli *cli, const char *key, struct range *out) {
+    const struct args *args = &cli->args;
+    struct err err = {0};
+    if (range_init_collection(args_text(args, "collection"), out, &err) != STATUS_OK) {
+        return cli_usage(cli, "--collection: %s", err.message);
+    }
+    if (args_has(args, "prefix") || args_has(args, "start") || args_has(args, "end")) {
+        return cli_usage(cli, "--collection cannot be used with --prefix, --start or --end");
+    }
+    if (key == NULL) { return CLI_OK; }
+    const enum cli_exit exit = range_read_primary(cli, key, &out->start);
+    buf_reset(&out->end);
+    range_key_end(buf_slice(&out->start), &out->end);
+    return exit;
+}
+
+// --- Ranges
+
 enum cli_exit range_init(struct cli *cli, struct range *out) {
     return range_init_for_key(cli, NULL, out);
 }
 
 enum cli_exit range_init_prefix(struct cli *cli, struct range *out) {
+    *out = (struct range){0};
     buf_init(&out->start, TEXT_BUF_MAX);
     buf_init(&out->end, TEXT_BUF_MAX);
     const enum cli_exit exit = add_option(cli, "prefix", &out->start);
@@ -106,9 +154,15 @@ enum cli_exit range_init_prefix(struct cli *cli, struct range *out) {
 }
 
 enum cli_exit range_init_for_key(struct cli *cli, const char *key, struct range *out) {
-    buf_init(&out->start, TEXT_BUF_MAX);
-    buf_init(&out->end, TEXT_BUF_MAX);
-    enum cli_exit exit = key != NULL ? read_key(cli, key, out) : read_options(cli, out);
+    enum cli_exit exit = CLI_OK;
+    if (args_knows(&cli->args, "collection") && args_has(&cli->args, "collection")) {
+        exit = read_collection(cli, key, out);
+    } else {
+        *out = (struct range){0};
+        buf_init(&out->start, TEXT_BUF_MAX);
+        buf_init(&out->end, TEXT_BUF_MAX);
+        exit = key != NULL ? read_key(cli, key, out) : read_options(cli, out);
+    }
     if (exit != CLI_OK) { range_deinit(out); }
     return exit;
 }

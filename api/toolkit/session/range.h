@@ -13,14 +13,24 @@
 struct range {
     struct buf start;  // inclusive
     struct buf end;    // exclusive; empty = to the end of the keyspace
+    // With --collection: its name, and the size of what precedes a document's own key. Otherwise 0.
+    const char *collection;
+    size_t prefix_size;
 };
 
-// Reads the options --start, --end, --prefix and --literal.
+// Reads the options --start, --end, --prefix and --literal, and --collection if the command has it.
 NODISCARD enum cli_exit range_init(struct cli *cli, struct range *out);
 // Likewise, but if the operand `key` is not NULL, the range holds only that key.
 NODISCARD enum cli_exit range_init_for_key(struct cli *cli, const char *key, struct range *out);
 // Likewise for a command that has only --prefix and --literal. The prefix must be given.
 NODISCARD enum cli_exit range_init_prefix(struct cli *cli, struct range *out);
+// Makes the range of all documents of a collection. INVALID_ARGUMENT; deinit it in any case.
+NODISCARD enum status range_init_collection(const char *collection, struct range *out,
+                                            struct err *err);
+// Returns a document's own key, from a key of such a range.
+struct slice range_primary(const struct range *self, struct slice key);
+// Reads the key of a document from the command line, as a string with --literal. Appended.
+NODISCARD enum cli_exit range_read_primary(struct cli *cli, const char *text, struct buf *out);
 void range_deinit(struct range *self);
 // The smallest key above all that begin with `prefix`; empty = there is none.
 void range_prefix_end(struct slice prefix, struct buf *out);

@@ -109,12 +109,12 @@ static enum status find_goal(struct session *source, const Lightcone__V1__Job *j
 
 static enum status check_delivered(const struct session *source, const Lightcone__V1__JobSpec *spec,
                                    const struct job_claim *claim, uint64_t until, struct err *err) {
+    const struct job_range range = job_range_of(spec);
     enum status st = STATUS_OK;
     for (uint32_t i = 0; i < claim->pin_count && st == STATUS_OK; i++) {
         if (claim->pins[i].keyspace != source->keyspace) { continue; }
-        const struct job_backlog backlog = {
-            claim->pins[i].id, slice_make(spec->start.data, spec->start.len),
-            slice_make(spec->end.data, spec->end.len), claim->position, until};
+        const struct job_backlog backlog = {claim->pins[i].id, range.start, range.end,
+                                            claim->position, until};
         st = job_backlog_check(source, &backlog, err);
     }
     return st;

@@ -51,8 +51,10 @@ static enum cli_exit take_spec(struct cli *cli, const struct range *range,
                              proto_job_kind_name(out->kind));
         }
     }
-    out->start = (ProtobufCBinaryData){range->start.size, range->start.data};
-    out->end = (ProtobufCBinaryData){range->end.size, range->end.data};
+    if (range->collection == NULL) {
+        out->start = (ProtobufCBinaryData){range->start.size, range->start.data};
+        out->end = (ProtobufCBinaryData){range->end.size, range->end.data};
+    }
     for (const struct proto_job_field *it = proto_job_fields; it->name != NULL; it++) {
         if (!args_has(args, it->option)) { continue; }
         take_option(args, it, out);
@@ -77,8 +79,8 @@ static enum cli_exit take_spec(struct cli *cli, const struct range *range,
 // A feed that has a position keeps it. `at` is where a new one starts.
 static enum status reserve(const struct session *source, const char *name,
                            const Lightcone__V1__JobSpec *spec, uint64_t at, struct err *err) {
-    const struct feed_start start = {slice_make(spec->start.data, spec->start.len),
-                                     slice_make(spec->end.data, spec->end.len), at, spec->scan};
+    const struct job_range range = job_range_of(spec);
+    const struct feed_start start = {range.start, range.end, at, spec->scan};
     return feed_reserve(source, name, &start, err);
 }
 
@@ -229,6 +231,7 @@ static enum cli_exit run_create(struct cli *cli) {
 #define OPTION_SHARED(option, text)
 #define OPTION_FLAG(option, text)     FLAG(option, text),
 #define OPTION_FILE(option, text)     TEXT(option, "NAME", text),
+#define OPTION_NAME(option, text)     TEXT(option, "COLLECTION", text),
 #define OPTION_TOPIC(option, text)    TEXT(option, "TOPIC", text),
 #define OPTION_IDS(option, text)      TEXT(option, "ID[,...]", text),
 #define OPTION_COUNT(option, text)    NUMBER(option, "N", UNITS_NONE, text),
@@ -270,9 +273,9 @@ const struct cli_command commands_job_create = {
     .details =
         "Runners (`job run`) keep the job's command running: `backup follow`, `ledger "
         "follow`, `outbox send` or `feed send`. An option that takes a NAME refers to a "
-        "file in the runners' --secrets directory. A key range applies only to feeds. "
-        "A feed continues from the position of a `feed send` with the same NAME, if there is one. "
-        "--tuples and --timeout also apply to the job's command.",
+        "file in the runners' --secrets directory. A key range or a collection applies only to "
+        "feeds. A feed continues from the position of a `feed send` with the same NAME, if there "
+        "is one. --tuples and --timeout also apply to the job's command.",
     .examples = "  lightcone job create backup all --all --to s3://backups/prod --keep 30d\n"
                 "  lightcone job create ledger b --keyspace b --to s3://audit --signing-key b.key\n"
                 "  lightcone job create outbox m --keyspace a --topic m --to kafka://k:9092/m\n"

@@ -96,6 +96,12 @@ const char **job_command(const Lightcone__V1__Job *job, const char *secrets, uin
 // Returns the NAME of `feed send`: the job's own, or else this prefix and the job's id.
 #define JOB_FEED_PREFIX "job-"
 const char *job_feed_name(const Lightcone__V1__Job *job);
+// The keys that a feed follows. Those of a collection belong to the arena.
+struct job_range {
+    struct slice start;
+    struct slice end;
+};
+struct job_range job_range_of(const Lightcone__V1__JobSpec *spec);
 
 // --- Runs a job's command once, as a child process, and saves what it reports.
 // Invariants: the child ends when the lock is lost or the runner dies, even if that is frozen.

@@ -2,7 +2,9 @@
 // Values are joined to their options, and operands follow "--", so no field can become an option.
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
+#include "api/toolkit/session/range.h"
 #include "api/tools/job/job.h"
+#include "dataplane/base/mem.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -40,6 +42,17 @@ static const char *destination_of(const Lightcone__V1__JobSpec *spec, bool sends
     }
     const char *option = type == PROTO_JOB_WEBHOOK ? "webhook" : "file";
     return arena_format("--%s=%s", sends ? option : "to", spec->destination);
+}
+
+struct job_range job_range_of(const Lightcone__V1__JobSpec *spec) {
+    if (spec->collection[0] == '\0') {
+        return (struct job_range){slice_make(spec->start.data, spec->start.len),
+                                  slice_make(spec->end.data, spec->end.len)};
+    }
+    struct range range;
+    (void)!range_init_collection(spec->collection, &range, NULL);  // the node has checked the name
+    return (struct job_range){slice_make(arena_own(range.start.data, mem_free), range.start.size),
+                              slice_make(arena_own(range.end.data, mem_free), range.end.size)};
 }
 
 const char *job_feed_name(const Lightcone__V1__Job *job) {

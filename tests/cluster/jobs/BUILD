@@ -6,6 +6,7 @@ cluster_suite(
     slow = {
         "job_commands_test": [
             "CommandsTest.test_a_backup_without_the_checkpoints_is_incomplete",
+            "CommandsTest.test_a_feed_job_keeps_its_collection",
             "CommandsTest.test_a_feed_keeps_its_position_through_the_upgrade",
             "CommandsTest.test_a_feed_that_cannot_start_is_not_created",
             "CommandsTest.test_a_feed_that_may_not_read_its_topic_names_the_remedy",

@@ -265,6 +265,21 @@ class CommandsTest(JobCase):
         self.assertEqual(self.keys("/text"), {'["order"]'})
         self.assertEqual(len(children(runner.pid, "--full", "--", "feed send .*--timeout=25000ms")), 1)
 
+    def test_a_feed_job_keeps_its_collection(self):
+        self.cli('doc put shop orders 128 {"paid":true}')
+        self.create_feed("--scan --collection orders")
+        self.assertEqual(self.jobs()["feed"]["collection"], "orders")
+        create = f"job create feed feed --keyspace shop --to {self.receiver.url}/feed --secret-file hook.secret --scan --replace"
+        self.assertIn("a job keeps", self.cli(f"{create} --collection users", 1))
+        self.assertIn("cannot be used with", self.cli(f"{create} --collection orders --prefix a", 2))
+        self.runner()
+        self.catch_up("feed")
+        self.assertEqual([(it["key"], it["document"]) for it in self.receiver.events("/feed") if it["kind"] != "resolved"], [(128, {"paid": True})])
+        self.cli("job pause feed")
+        self.reaches("feed", "paused")
+        self.cli("kv put shop unrelated 1")
+        self.cli("job delete feed")
+
     def test_a_job_keeps_the_timeout_of_its_own_line_only(self):
         feed = f"--keyspace shop --to {self.folder}/feed"
         self.cli("--timeout 30s --tuples shell shop",

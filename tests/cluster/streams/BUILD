@@ -8,6 +8,7 @@ cluster_suite(
     },
     full = ["many_feeds_test"],
     slow = {
+        "collection_feed_test": ["CollectionFeedTest.test_kafka_records_have_the_documents_key"],
         "feed_test": [
             "FeedTest.test_a_file_and_a_topic_reveal_a_reset_that_the_feed_slept_through",
             "FeedTest.test_a_former_sender_overwrites_no_newer_record",

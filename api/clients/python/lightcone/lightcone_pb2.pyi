@@ -1453,10 +1453,11 @@ class JobListResponse(_message.Message):
     def __init__(self, jobs: _Optional[_Iterable[_Union[Job, _Mapping]]] = ...) -> None: ...
 
 class JobSpec(_message.Message):
-    __slots__ = ["accept_gap", "any_region", "ca_file", "concurrency", "destination", "end", "header_file", "interval_ms", "kafka_config", "keep_ms", "key_file", "keyspace", "kind", "old_values", "rate", "s3_config", "scan", "secret_file", "shares_position", "signing_key", "since", "skip", "start", "timeout_ms", "topic", "trust_rejections", "tuples"]
+    __slots__ = ["accept_gap", "any_region", "ca_file", "collection", "concurrency", "destination", "end", "header_file", "interval_ms", "kafka_config", "keep_ms", "key_file", "keyspace", "kind", "old_values", "rate", "s3_config", "scan", "secret_file", "shares_position", "signing_key", "since", "skip", "start", "timeout_ms", "topic", "trust_rejections", "tuples"]
     ACCEPT_GAP_FIELD_NUMBER: _ClassVar[int]
     ANY_REGION_FIELD_NUMBER: _ClassVar[int]
     CA_FILE_FIELD_NUMBER: _ClassVar[int]
+    COLLECTION_FIELD_NUMBER: _ClassVar[int]
     CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
     DESTINATION_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
@@ -1484,6 +1485,7 @@ class JobSpec(_message.Message):
     accept_gap: bool
     any_region: bool
     ca_file: str
+    collection: str
     concurrency: int
     destination: str
     end: bytes
@@ -1508,7 +1510,7 @@ class JobSpec(_message.Message):
     topic: str
     trust_rejections: bool
     tuples: bool
-    def __init__(self, kind: _Optional[_Union[JobKind, str]] = ..., keyspace: _Optional[str] = ..., destination: _Optional[str] = ..., interval_ms: _Optional[int] = ..., keep_ms: _Optional[int] = ..., rate: _Optional[int] = ..., accept_gap: bool = ..., topic: _Optional[str] = ..., concurrency: _Optional[int] = ..., trust_rejections: bool = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., scan: bool = ..., old_values: bool = ..., tuples: bool = ..., timeout_ms: _Optional[int] = ..., skip: _Optional[str] = ..., shares_position: bool = ..., any_region: bool = ..., key_file: _Optional[str] = ..., s3_config: _Optional[str] = ..., signing_key: _Optional[str] = ..., secret_file: _Optional[str] = ..., ca_file: _Optional[str] = ..., kafka_config: _Optional[str] = ..., since: _Optional[str] = ..., header_file: _Optional[str] = ...) -> None: ...
+    def __init__(self, kind: _Optional[_Union[JobKind, str]] = ..., keyspace: _Optional[str] = ..., destination: _Optional[str] = ..., interval_ms: _Optional[int] = ..., keep_ms: _Optional[int] = ..., rate: _Optional[int] = ..., accept_gap: bool = ..., topic: _Optional[str] = ..., concurrency: _Optional[int] = ..., trust_rejections: bool = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., scan: bool = ..., old_values: bool = ..., tuples: bool = ..., timeout_ms: _Optional[int] = ..., skip: _Optional[str] = ..., shares_position: bool = ..., any_region: bool = ..., collection: _Optional[str] = ..., key_file: _Optional[str] = ..., s3_config: _Optional[str] = ..., signing_key: _Optional[str] = ..., secret_file: _Optional[str] = ..., ca_file: _Optional[str] = ..., kafka_config: _Optional[str] = ..., since: _Optional[str] = ..., header_file: _Optional[str] = ...) -> None: ...
 
 class JobStatus(_message.Message):
     __slots__ = ["failing_since", "position", "problem"]

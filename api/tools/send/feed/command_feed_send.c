@@ -3,6 +3,7 @@
 // retries transient errors itself. A step returns false once the command has to end.
 #include "api/client/watch_early.h"
 #include "api/client/watch_lazy.h"
+#include "api/toolkit/base/document.h"
 #include "api/toolkit/base/interrupt.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/progress.h"
@@ -39,6 +40,8 @@ struct feed {
     struct retry cluster;
     struct retry receiver;
     struct err err;  // that ends the command
+    struct buf key;  // of the event that is being added, like `line`
+    struct buf line;
     struct feed_batch batch;
 };
 
@@ -132,13 +135,21 @@ static bool sends_records(const struct feed *self) {
     return self->batch.sink->count_partitions != NULL;
 }
 
-static bool add(struct feed *self, struct slice key, json_t *object,
-                const struct feed_event *event) {
-    if (self->fence != NULL && object != NULL) { cli_json_string(object, "fence", self->fence); }
-    feed__batch_add(&self->batch, key, object, event);
+// Adds self->line, and empties it.
+static bool add(struct feed *self, struct slice key, const struct feed_event *event) {
+    feed__batch_add(&self->batch, key, buf_slice(&self->line), event);
+    buf_reset(&self->line);
     self->progress++;
     retry_succeed(&self->cluster);
     return !feed__batch_is_full(&self->batch) || flush(self);
+}
+
+// Returns the key of a Kafka record: for a document, its own key as JSON.
+static struct slice record_key(struct feed *self, struct slice key) {
+    buf_reset(&self->key);
+    const bool is_json = self->range.collection != NULL &&
+                         document_key_add_json(&self->key, range_primary(&self->range, key));
+    return is_json ? buf_slice(&self->key) : key;
 }
 
 static bool add_change(struct feed *self, const char *kind, const struct lc_change *change) {
@@ -147,13 +158,15 @@ static bool add_change(struct feed *self, const char *kind, const struct lc_chan
     (void)snprintf(event.id, sizeof(event.id), "%016" PRIx64, hash64(key, change->row.version));
     if (self->skip != NULL && strstr(self->skip, event.id) != NULL) {
         cli_warn_always(self->cli, "skipped event %s, of key %s", event.id, key_quote(key));
-    } else if (!add(self, key, change_json(self->cli, kind, change, (struct lc_writers){0}),
-                    &event)) {
-        return false;
+    } else {
+        struct change_line line = {&self->range, kind, .change = change};
+        if (self->fence != NULL) { line.more = json_pack("{s:s}", "fence", self->fence); }
+        change_json_add_line(self->cli, &self->line, &line);
+        if (!add(self, record_key(self, key), &event)) { return false; }
     }
     // Even after a skipped delete, a compacted topic must not keep the value.
     return change->row.found || !sends_records(self) ||
-           add(self, key, NULL, &(struct feed_event){0});
+           add(self, record_key(self, key), &(struct feed_event){0});
 }
 
 static bool announce(struct feed *self) {
@@ -171,9 +184,9 @@ static bool announce(struct feed *self) {
         json_t *event = change_json_event("resolved", self->announced);
         feed__add_origin(&self->record, event);
         if (home != NULL) { cli_json_string(event, "home", home); }
-        if (!add(self, SLICE_EMPTY, event, &(struct feed_event){.partition = partition})) {
-            return false;
-        }
+        if (self->fence != NULL) { cli_json_string(event, "fence", self->fence); }
+        change_json_dump(&self->line, event, JSON_COMPACT);
+        if (!add(self, SLICE_EMPTY, &(struct feed_event){.partition = partition})) { return false; }
     }
     return flush(self);
 }
@@ -346,6 +359,8 @@ static enum cli_exit run(struct cli *cli) {
     self->name = cli->args.operands[1];
     self->batch.timeout_ms = cli->timeout_ms;
     buf_init(&self->batch.bytes, TEXT_BUF_MAX);
+    buf_init(&self->key, TEXT_BUF_MAX);
+    buf_init(&self->line, TEXT_BUF_MAX);
     enum cli_exit exit = read_options(self);
     if (exit == CLI_OK) { exit = sink_open(cli, true, &self->batch.sink); }
     if (exit == CLI_OK) { exit = session_connect(cli, &how); }
@@ -368,6 +383,8 @@ static enum cli_exit run(struct cli *cli) {
     retry_deinit(&self->receiver);
     range_deinit(&self->range);
     buf_deinit(&self->batch.bytes);
+    buf_deinit(&self->key);
+    buf_deinit(&self->line);
     mem_free(self);
     return exit;
 }
@@ -375,6 +392,8 @@ static enum cli_exit run(struct cli *cli) {
 static const struct args_option options[] = {
     SINK_OPTIONS,
     RANGE_OPTIONS,
+    DOCUMENT_OPTION_COLLECTION(
+        "send the documents of this collection, with \"key\" and \"document\" as JSON values"),
     {.name = "after",
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP",

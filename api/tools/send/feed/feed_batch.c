@@ -4,7 +4,6 @@
 #include "api/toolkit/base/progress.h"
 #include "api/toolkit/base/runner.h"
 #include "api/toolkit/base/text.h"
-#include "api/toolkit/session/change_json.h"
 #include "api/tools/send/feed/feed_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/hex.h"
@@ -17,12 +16,12 @@ bool feed__batch_is_full(const struct feed_batch *self) {
     return self->count == FEED_BATCH_COUNT_MAX || self->bytes.size >= FEED_BATCH_SIZE_FULL;
 }
 
-void feed__batch_add(struct feed_batch *self, struct slice key, json_t *object,
+void feed__batch_add(struct feed_batch *self, struct slice key, struct slice line,
                      const struct feed_event *event) {
     ASSERT(!feed__batch_is_full(self));
     const size_t offset = self->bytes.size;
     text_add(&self->bytes, key);
-    if (object != NULL) { change_json_dump(&self->bytes, object, JSON_COMPACT); }
+    text_add(&self->bytes, line);
     struct feed_event *added = &self->events[self->count++];
     *added = *event;
     added->offset = offset;

@@ -133,9 +133,9 @@ struct feed_batch {
     struct feed_event events[FEED_BATCH_COUNT_MAX];
 };
 
-// Takes ownership of the object, and copies the event's public fields. A NULL object adds a Kafka
+// Copies the key, the line of JSON and the event's public fields. An empty line adds a Kafka
 // tombstone. The batch must not be full.
-void feed__batch_add(struct feed_batch *self, struct slice key, json_t *object,
+void feed__batch_add(struct feed_batch *self, struct slice key, struct slice line,
                      const struct feed_event *event);
 bool feed__batch_is_full(const struct feed_batch *self);
 // Sends a part of the batch, and empties the batch once all of it is delivered. The only error is

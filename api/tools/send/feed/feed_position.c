@@ -149,8 +149,8 @@ static enum status explain(const struct feed_record *self, const struct stored *
                            bool must_exist, struct err *err) {
     if (err->status == STATUS_INVALID_ARGUMENT && stored->started != 0) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "feed %.40s follows another range of keys: repeat its --prefix, --start and "
-                       "--end, or use a new name with `--after now --scan`",
+                       "feed %.40s follows another range of keys: repeat its --prefix, --start, "
+                       "--end or --collection, or use a new name with `--after now --scan`",
                        self->name);
     }
     if (err->status == STATUS_FAILED_PRECONDITION && self->follower.is_claimed) {

@@ -115,3 +115,12 @@ lightcone_cc_test(
         "//api/toolkit/session",
     ],
 )
+
+lightcone_cc_test(
+    name = "document_test",
+    srcs = ["document_test.c"],
+    deps = [
+        "//api/toolkit/base",
+        "//api/toolkit/formats",
+    ],
+)
