@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The guard for raw commits. It judges the state that a commit would leave, in four phases over its
+// The guard for raw commits. It checks the state that a commit would leave, in four phases over its
 // mutations. It notes the documents and checks the range deletes, derives the documents' entries,
 // checks the entries that the commit writes itself, and finally its changes to schemas.
 #include "txn/collection/collection_guard.h"
@@ -239,6 +239,15 @@ static void note_mutation(struct collection_plan *plan, const struct command_mut
     }
 }
 
+// A transaction may have derived the entry before its index was dropped. It would stay forever.
+static bool may_be_orphan(const struct collection_plan *plan, const struct collection_scope *scope,
+                          const struct command_mutation *mutation, struct collection_key key) {
+    const struct collection_schema *schema = scope->content.schema;
+    return key.kind == COLLECTION_KEY_ENTRY && mutation->kind == COMMAND_PUT &&
+           plan->commit.snapshot.v != 0 &&
+           (schema == NULL || collection_schema_index(schema, key.index_id) == NULL);
+}
+
 static bool take(struct collection_plan *plan, uint32_t item) {
     const uint32_t count = plan->commit.mutation_count;
     const enum phase phase = (enum phase)(item / count);
@@ -251,6 +260,7 @@ static bool take(struct collection_plan *plan, uint32_t item) {
     const struct collection_key key = classify(mutation);
     if (key.kind == COLLECTION_KEY_OTHER) { return true; }
     struct collection_scope *scope = collection__scope(plan, key.root);
+    if (may_be_orphan(plan, scope, mutation, key)) { (void)collection__read_scope(plan, scope); }
     const bool is_schema = key.kind == COLLECTION_KEY_SCHEMA;
     if (!is_schema && !collection__has_indexes(scope)) { return true; }
     if (phase == PHASE_NOTE) { note_mutation(plan, mutation, key); }

@@ -39,7 +39,7 @@ bool collection__refuse_raw(struct collection_plan *plan, const struct collectio
 // Whether this is a put without an expiry, of a key that the commit has read or tested.
 bool collection__is_careful_put(const struct collection_plan *plan,
                                 const struct command_mutation *mutation);
-// Judges a mutation of a schema key.
+// Checks a mutation of a schema key.
 bool collection__check_schema(struct collection_plan *plan, struct collection_scope *scope,
                               const struct command_mutation *mutation);
 // Checks the ranges and raises the cutoffs that the commit's changes need, and submits it.

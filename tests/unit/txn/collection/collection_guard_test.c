@@ -6,9 +6,8 @@
 #define SCHEMA(next, indexes, dropped)                                     \
     SLICE_LITERAL("{\"format\":1,\"next\":" #next ",\"indexes\":[" indexes \
                   "],\"dropped\":[" dropped "]}")
-#define EMAIL(ready)                                                                                     \
-    "{\"id\":1,\"name\":\"email\",\"fields\":[[\"email\",\"string\"]],\"unique\":true,\"ready\":" #ready \
-    "}"
+#define EMAIL(ready) "{\"id\":1,\"name\":\"email\"," FIELDS ",\"ready\":" #ready "}"
+#define FIELDS       "\"fields\":[[\"email\",\"string\"]],\"unique\":true"
 
 static int setup_indexed(void **state) {
     (void)collection_setup(state);

@@ -418,3 +418,14 @@ TEST(test_a_commit_maintains_an_index_that_is_newer_than_its_transaction) {
     expect_end(commit(&txn), STATUS_OK, "");
     assert_true(slice_equal(stored(entry_key(3, "x")).value, primary_of("ann")));
 }
+
+TEST(test_a_transaction_leaves_no_entry_in_an_index_that_is_dropped_meanwhile) {
+    const char *names[] = {"email", "age"};
+    for (size_t i = 0; i < 2; i++) {
+        struct collection_txn txn = begin();
+        expect_end(run_within(&txn, write_of(COLLECTION_PUT, "ann", json("{}"))), STATUS_OK, "");
+        drop_index(names[i]);
+        expect_end(commit(&txn), STATUS_ABORTED_RETRY, "");
+    }
+    assert_string_equal(entries(), "");
+}
