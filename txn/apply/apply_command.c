@@ -170,7 +170,6 @@ static void check_reads(struct evaluation *self, struct command_commit_reader *r
                                : key_has_newer(self, read.start, reader->snapshot, &newer));
         if (!stale) { continue; }
         verdict->status = STATUS_ABORTED_RETRY;
-        verdict->conflict = COMMAND_REASON_READ;
         verdict->key = read.start;
         verdict->newer = newer;
     }
@@ -395,7 +394,7 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
     struct command_commit_reader reader;
     const enum status st = command_commit_open(&reader, commit);
     ASSERT(st == STATUS_OK);
-    *out = (struct apply__verdict){.status = STATUS_OK};
+    *out = (struct apply__verdict){.status = STATUS_OK, .conflict = COMMAND_REASON_READ};
     struct evaluation evaluation = {self, shard, now, .verdict = out};
     const struct command_completion completion = command_completion_of(commit);
     if (!check_cutoff(&evaluation, commit, completion.schema_at)) { return; }

@@ -393,7 +393,7 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
 // NOT_CACHED: there is no verdict yet, and the entry must be deferred.
 struct apply__verdict {
     enum status status;
-    enum command_txn_reason conflict;  // ABORTED_RETRY: READ, ASSUMPTION or CUTOFF
+    enum command_txn_reason conflict;  // ABORTED_RETRY: ASSUMPTION, CUTOFF, or else READ
     uint32_t failed_condition;
     enum command_rejection rejection;  // FAILED_PRECONDITION
     enum command_rejection cause;      // a more exact one that must not be stored; 0 = none
