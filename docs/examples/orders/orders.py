@@ -4,6 +4,7 @@
 
 usage: orders.py setup | join NAME EMAIL | place REQUEST EMAIL CENTS | history EMAIL | waiting | work
 """
+import contextlib
 import datetime
 import json
 import sys
@@ -28,7 +29,7 @@ class Shop:
 
     def join(self, name: str, email: str) -> None:
         """Raises Duplicate if the email is taken."""
-        self.customers.put(str(uuid.uuid4()), {"name": name, "email": email})
+        self.customers.insert(str(uuid.uuid4()), {"name": name, "email": email})
 
     def place(self, request: str, email: str, cents: int | str) -> str:
         """Returns the order's ID. A retry with the same `request` returns the same one."""
@@ -38,7 +39,7 @@ class Shop:
             if not (found := self.customers.within(txn).find("email", email)):
                 raise LookupError(f"no customer has the email {email}")
             order, now = str(uuid.uuid4()), datetime.datetime.now(datetime.timezone.utc).isoformat()
-            self.orders.within(txn).put(order, {"customer": found[0].key, "cents": int(cents), "status": "placed", "placed": now})
+            self.orders.within(txn).insert(order, {"customer": found[0].key, "cents": int(cents), "status": "placed", "placed": now})
             txn.put(("request", request), order, ttl=DAY)
             txn.emit("shipments", order)
             return order
@@ -56,11 +57,10 @@ class Shop:
     def ship(self, message: lightcone.Effect) -> None:
         """A message can arrive twice, so the order's status decides."""
         def ship(txn: lightcone.Transaction) -> None:
-            order = self.orders.within(txn).get(key := message.key.decode())
-            if order["status"] == "placed":
-                self.orders.within(txn).put(key, order | {"status": "shipped"})
-                txn.add("revenue", order["cents"])
-        self.db.transact(ship)
+            order = self.orders.within(txn).update(message.key.decode(), {"status": "shipped"}, if_fields={"status": "placed"})
+            txn.add("revenue", order["cents"])
+        with contextlib.suppress(lightcone.ConditionFailed):
+            self.db.transact(ship)
 
     def work(self) -> None:
         self.db.work("shipments", self.ship, concurrency=4)

@@ -30,8 +30,9 @@ class OrdersTest(unittest.TestCase):
         commands = re.search(r"(?s)\n## The orders service\n.*?```sh\n(.*?)```", (ROOT / "docs/examples/README.md").read_text())[1]
         output = run("bash", "-ec", f"trap 'kill $(jobs -p) 2>/dev/null || true' EXIT\n{commands}")
         self.assertIn("4 passed", output)
+        self.assertRegex(output, r"(?m)^email +cents\nann@example.com +250$")
         first, second, history = (json.loads(line) for line in output.splitlines() if re.match(r'"|\[\{', line))
         self.assertEqual((first, [(order["cents"], order["status"]) for order in history]), (second, [(250, "shipped")]))
         events = [json.loads(line) for line in (folder / "orders.jsonl").read_text().splitlines()]
         last = [it for it in events if it["kind"] in ("row", "put")][-1]
-        self.assertEqual((last["key_tuple"], json.loads(last["value"])["status"]), (["orders", "doc", first], "shipped"))
+        self.assertEqual((last["key"], last["document"]["status"]), (first, "shipped"))
