@@ -116,11 +116,7 @@ func (c *call) ask(method string, request, response proto.Message) *Error {
 		if err == nil {
 			return nil
 		}
-		isIndexCall := strings.HasPrefix(method, "Data/Index")
-		if err.Status == ErrNotSupported && err.detail == nil && !err.keepsNode && (isIndexCall || strings.HasPrefix(method, "Data/Doc")) {
-			err.Message, err.action = "this node has no collection calls; upgrade all nodes, then run `lightcone cluster upgrade`", pb.Action_ACTION_GIVE_UP
-		}
-		if err.action == pb.Action_ACTION_GIVE_UP && (strings.HasPrefix(method, "Admin/") || method == "Outbox/Amend" || isIndexCall) {
+		if err.action == pb.Action_ACTION_GIVE_UP && (strings.HasPrefix(method, "Admin/") || strings.HasPrefix(method, "Data/Index") || method == "Outbox/Amend") {
 			switch err.Status { // A node cannot know that this package makes only idempotent changes.
 			case ErrUnavailable, ErrDeadlineExceeded, ErrUnknownOutcome, ErrCanceled, ErrClockAhead, ErrNoSpace, "NOT_LEADER", "STALE_SHARD_MAP":
 				err.action = pb.Action_ACTION_NEXT_NODE

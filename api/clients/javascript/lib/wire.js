@@ -14,7 +14,6 @@ const GRACE_MS = 10; // After a blocked event loop, timers fire before the messa
 const PROXY_LIMIT = 1 << 20; // nginx's default. Once a response has begun, it resets the stream instead of sending 413.
 const TOO_LARGE = /http.*status\D{0,8}413\b/i;
 const IDEMPOTENT = ['Amend', 'IndexChange', 'IndexVerify']; // and the Admin methods
-const COLLECTION_METHOD = /^(Doc|Index)/;
 const DETAIL = codecOf('ErrorDetail');
 const same = (bytes) => bytes;
 
@@ -81,10 +80,6 @@ function translate(nodes, link, method, error, signal) {
   if (error.code === grpc.status.CANCELLED && signal?.aborted) return new Cancelled('the call was aborted', { address: link.address });
   if (link.abandoned) return new Unavailable(link.abandoned, { address: link.address });
   if (error.code === grpc.status.UNIMPLEMENTED && method === 'Hello') return new NotSupported(error.details, { address: link.address });
-  if (error.code === grpc.status.UNIMPLEMENTED && COLLECTION_METHOD.test(method)) {
-    const message = 'this node has no collection calls; upgrade all nodes, then run `lightcone cluster upgrade`';
-    return new NotSupported(message, { address: link.address, fromNode: true });
-  }
   if (TOO_LARGE.test(error.details)) {
     const message = "a proxy rejected the request as too large (HTTP status 413); raise its limit, such as nginx's client_max_body_size";
     return new ResourceExhausted(message, { address: link.address });

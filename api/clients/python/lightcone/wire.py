@@ -19,9 +19,9 @@ from .runtime import Stream as RawStream
 from .throttle import SMALL_MAX, Slot
 
 _MESSAGE_MAX = 17 << 20  # A node's gRPC refuses more without a detail, which would look like a lost answer.
-_COLLECTIONS = ["DocGet", "DocWrite", "DocFind", "IndexList", "IndexChange", "IndexVerify"]
 _SERVICES = {
-    "Data": ["Read", "Scan", "Count", "Commit", "TxnStatus", "Transact", "Watch", "Hello", "Acquire", "Observe", *_COLLECTIONS],
+    "Data": ["Read", "Scan", "Count", "Commit", "TxnStatus", "Transact", "Watch", "Hello", "Acquire", "Observe",
+             "DocGet", "DocWrite", "DocFind", "IndexList", "IndexChange", "IndexVerify"],
     "Outbox": ["Subscribe", "Show", "Tally", "Amend"],
     "Admin": ["KeyspaceCreate", "KeyspaceList", "TopicCreate", "TopicAlter", "TopicDelete", "TopicList", "ClusterStatus", "KeyHistory"],
 }
@@ -67,9 +67,6 @@ def _translate(nodes: Nodes, link: Link, method: str, error: Exception) -> Excep
         return Unavailable(link.abandoned, address=link.address)
     if code == grpc.StatusCode.UNIMPLEMENTED and method == "Hello":
         return NotSupported(details, address=link.address)
-    if code == grpc.StatusCode.UNIMPLEMENTED and method in _COLLECTIONS:
-        message = "this node has no collection calls; upgrade all nodes, then run `lightcone cluster upgrade`"
-        return from_detail(pb.ErrorDetail(status=NotSupported.status, message=message), link.address)
     if batched.TOO_LARGE.search(details or ""):
         return ResourceExhausted("a proxy rejected the request as too large (HTTP status 413); raise its limit, such as nginx's client_max_body_size",
                                  address=link.address)
