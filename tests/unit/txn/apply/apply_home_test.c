@@ -134,6 +134,8 @@ TEST(test_a_prepared_sale_holds_its_stock) {
 TEST(test_only_the_final_attempt_records_a_lack_of_rights) {
     assert_int_equal(run(1, STOCK(4, COMMAND_HOME_STOCK, 3)), STATUS_OK);
     assert_int_equal(run(2, STOCK(-3, COMMAND_HOME_STOCK, 3)), STATUS_ABORTED_RETRY);
+    // This reason makes the gateway borrow.
+    assert_int_equal(prepare(5, STOCK(-3, COMMAND_HOME_STOCK, 3)).reason, COMMAND_REASON_READ);
     assert_int_equal(run(3, STOCK(-3, COMMAND_HOME_STOCK_FINAL, 3)), STATUS_CONDITION_FAILED);
     assert_int_equal(run(4, STOCK(20, COMMAND_HOME_STOCK, 3)), STATUS_OK);
     assert_int_equal(run(3, STOCK(-3, COMMAND_HOME_STOCK, 3)), STATUS_CONDITION_FAILED);
