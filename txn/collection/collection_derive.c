@@ -26,11 +26,9 @@ enum collection_claim collection__claim_of(struct collection_plan *self,
 
     const struct collection_source source = {scope->content.schema, entry->index, primary,
                                              document->value};
-    (void)collection__is_tired(self->op, document->value.size);
-    if (collection_entries_of_stored(&self->other_entries, &source) != STATUS_OK ||
-        !self->other_entries.is_object) {
-        return COLLECTION_CLAIM_UNREADABLE;
-    }
+    const enum status st = collection_entries_of_stored(&self->other_entries, &source);
+    (void)collection__is_tired(self->op, self->other_entries.work);
+    if (st != STATUS_OK || !self->other_entries.is_object) { return COLLECTION_CLAIM_UNREADABLE; }
     const struct collection_entry *found =
         collection_entries_find(&self->other_entries, entry->key);
     if (found == NULL) { return COLLECTION_CLAIM_NONE; }
@@ -108,6 +106,7 @@ static bool raise_format(struct collection_plan *self, struct collection_scope *
 static bool find_new_entries(struct collection_plan *self, struct collection_scope *scope,
                              const struct collection_source *source) {
     const enum status st = collection_entries_of_new(&self->new_entries, source, &self->why);
+    (void)collection__is_tired(self->op, self->new_entries.work);
     if (st == STATUS_RESOURCE_EXHAUSTED) {
         return collection__plan_exceed(self, COLLECTION_ENTRIES_SIZE_MAX, "bytes");
     }
@@ -135,13 +134,13 @@ bool collection__derive(struct collection_plan *self, struct collection_scope *s
     const bool has_old = edit->before.is_found;
     const bool has_new = edit->after.is_found;
     struct collection_source source = {scope->content.schema, NULL, primary, edit->after.value};
-    (void)collection__is_tired(self->op, edit->before.value.size + edit->after.value.size);
     self->key = edit->key;
     if (has_new && !find_new_entries(self, scope, &source)) { return false; }
     source.text = edit->before.value;
     if (has_old && collection_entries_of_stored(&self->old_entries, &source) != STATUS_OK) {
         return collection__plan_exceed(self, COLLECTION_ENTRIES_SIZE_MAX, "bytes");
     }
+    (void)collection__is_tired(self->op, has_old ? old->work : 0);
 
     for (uint32_t i = 0; has_old && i < old->count; i++) {
         if (!has_new || collection_entries_find(new, old->items[i].key) == NULL) {

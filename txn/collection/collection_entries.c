@@ -12,6 +12,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+// Arrays along a path are scanned once per level, and each small element has a cost of its own.
+enum { VISITED_SIZE_MAX = 4 * SHARD_VALUE_SIZE_MAX, VISIT_WORK = 32 };
+
 // Packed values in the `key` buffer.
 struct part {
     uint32_t offset, size;
@@ -30,6 +33,8 @@ struct derivation {
     struct part head, tail;
     struct part *elements;  // sorted; has room for COLLECTION_ELEMENTS_MAX
     uint32_t element_count;
+    uint32_t visit_count;
+    size_t visited_size;
 };
 
 enum status collection_document_check(struct slice text, struct slice *out_value,
@@ -135,6 +140,21 @@ static enum status add_element(struct derivation *self, const struct collection_
     return STATUS_OK;
 }
 
+// The limits are per index, so that a document fits an index regardless of the others.
+static enum status visit(struct derivation *self, const struct collection_field *field,
+                         struct slice element) {
+    self->entries->work += VISIT_WORK + element.size;
+    self->visited_size += element.size;
+    if (++self->visit_count <= COLLECTION_VISITS_MAX && self->visited_size <= VISITED_SIZE_MAX) {
+        return STATUS_OK;
+    }
+    return collection_index_reject(
+        self->why, self->index, "TOO_LONG",
+        "the arrays along \"%s\" of document %s have more than %d elements or %d MiB in total",
+        collection_show(field->path).text, collection_show_tuple(self->source->primary).text,
+        COLLECTION_VISITS_MAX, VISITED_SIZE_MAX >> 20);
+}
+
 // Each level of recursion consumes a part of the path, whose size is limited.
 static enum status add_elements(struct derivation *self, const struct collection_field *field,
                                 const struct json_lookup *found) {
@@ -145,6 +165,8 @@ static enum status add_elements(struct derivation *self, const struct collection
     bool is_empty = true;
     for (struct slice it, rest = found->value; st == STATUS_OK && json_next_element(&rest, &it);) {
         is_empty = false;
+        st = visit(self, field, it);
+        if (st != STATUS_OK) { return st; }
         if (found->rest.size == 0 || json_kind_of(it) == JSON_KIND_ARRAY) {
             st = add_element(self, field, it);
             continue;
@@ -184,7 +206,8 @@ static enum status derive_index(struct derivation *self, const struct json_looku
     const struct collection_index *index = self->index;
     buf_reset(&self->entries->key);
     self->has_loose_time = false;
-    self->element_count = 0;
+    self->element_count = self->visit_count = 0;
+    self->visited_size = 0;
     self->head = self->tail = part_begin(self);
     struct part *part = &self->head;
     enum status st = STATUS_OK;
@@ -262,6 +285,7 @@ static enum status derive(struct derivation *self) {
         source->index != NULL ? source->index : source->schema->indexes;
     const uint32_t count = source->index != NULL ? 1 : source->schema->index_count;
     entries->count = 0;
+    entries->work = source->text.size;
     entries->needs_raise = entries->is_object = false;
     buf_reset(&entries->keys);
     enum status st = find_fields(self, indexes, count);

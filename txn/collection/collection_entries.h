@@ -21,6 +21,7 @@
 enum {
     COLLECTION_DEPTH_MAX = 256,      // of a document in a collection call
     COLLECTION_ELEMENTS_MAX = 1000,  // distinct ones, in an array field
+    COLLECTION_VISITS_MAX = 10000,   // all elements, in the arrays along one field's path
     COLLECTION_ENTRIES_SIZE_MAX = 16 << 20,
 };
 
@@ -45,6 +46,7 @@ struct collection_entries {
     // collection_schema_raise before these entries.
     bool needs_raise;
     bool is_object;  // the text was a JSON object
+    size_t work;     // about as many bytes as would take this long to parse
     // Private.
     uint32_t capacity;
     struct buf keys, key, scratch, lookups;

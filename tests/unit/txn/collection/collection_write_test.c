@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // DocWrite, outside transactions and within them.
 #include "tests/unit/txn/collection/collection_fixture.h"
+#include "txn/collection/collection_entries.h"
 
 #include <string.h>
 
@@ -163,6 +164,24 @@ TEST(test_too_many_entries_are_refused) {
     }
     expect_end(run_all(items, COUNT), STATUS_INVALID_ARGUMENT, "TOO_MANY_ENTRIES");
     assert_string_equal(entries(), "");
+}
+
+static struct slice zeros(size_t count) {
+    const struct slice head = json("{'tags':[");
+    uint8_t *text = memcpy(keep(head.size + 2 * count + 1), head.data, head.size);
+    for (size_t i = 0; i < count; i++) {
+        text[head.size + 2 * i] = '0';
+        text[head.size + 2 * i + 1] = i + 1 < count ? ',' : ']';
+    }
+    text[head.size + 2 * count] = '}';
+    return slice_make(text, head.size + 2 * count + 1);
+}
+
+TEST(test_repeated_elements_count_toward_the_limit_of_an_array) {
+    create_index("tags", "tags", "integer[]", false);
+    insert("ann", zeros(COLLECTION_VISITS_MAX));
+    expect_rejection(write_of(COLLECTION_PUT, "ann", zeros(COLLECTION_VISITS_MAX + 1)), "TOO_LONG",
+                     "tags");
 }
 
 TEST(test_documents_that_exceed_one_read_are_deleted_together) {
