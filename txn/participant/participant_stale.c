@@ -6,7 +6,7 @@
 #include "dataplane/base/mutant.h"
 #include "txn/participant/participant_internal.h"
 
-enum { READS_MAX = 100 };
+enum { LOOKUPS_MAX = 100 };
 
 static bool is_contended(const struct participant_exec *self, struct slice key) {
     struct participant *participant = self->participant;
@@ -42,12 +42,15 @@ bool participant__is_stale(const struct participant_exec *self,
                            struct command_txn_answer *out) {
     struct command_commit_reader reader;
     if (!command_commit_has_reads(prepare->part) ||
-        command_commit_open(&reader, prepare->part) != STATUS_OK || reader.read_count > READS_MAX) {
+        command_commit_open(&reader, prepare->part) != STATUS_OK) {
         return false;
     }
     struct command_span read;
-    while (reader.reads_left > 0 && command_commit_next_read(&reader, &read) == STATUS_OK) {
+    uint32_t lookups_left = LOOKUPS_MAX;
+    while (lookups_left > 0 && reader.reads_left > 0 &&
+           command_commit_next_read(&reader, &read) == STATUS_OK) {
         if (read.end.size > 0 || !is_contended(self, read.start)) { continue; }
+        lookups_left--;
         const struct hlc_ts written = last_write(self->participant, read.start);
         if (!hlc_before(reader.snapshot, written)) { continue; }
         MARK("participant.stale_prepare");
