@@ -6,9 +6,8 @@
 #include "txn/collection/collection_runner.h"
 
 enum {
-    // A batch ends with the document that reaches one of these.
+    // A batch ends with the document that reaches one of these, or the size of a batch.
     ENTRIES_MAX = 2000,
-    ENTRIES_SIZE_MAX = 1 << 20,
     HOLDERS_MAX = 16,
     ENTRIES_CAPACITY = ENTRIES_MAX + COLLECTION_ELEMENTS_MAX,
 };
@@ -39,6 +38,11 @@ bool collection__buffer_schema(struct collection_op *op, struct collection_schem
     const bool ok = collection__buffer(op, &put);
     collection_schema_unref(schema);
     return ok;
+}
+
+size_t collection__batch_size_max(const struct collection_op *op) {
+    enum { DIVISOR = 8 };
+    return op->service->config.commit_size_max / DIVISOR;
 }
 
 static struct slice primary_of(const struct collection_audit *self, uint32_t document) {
@@ -197,7 +201,8 @@ static bool derive_document(struct collection_op *op, uint32_t document) {
         self->expected[self->expected_count] =
             (struct collection_expected){document, entry->is_unique};
         self->expected_keys[self->expected_count++] = collection__copy(op, entry->key);
-        self->expected_size += entry->key.size;
+        // A commit has at most the entry and its document as reads, and the entry with its primary.
+        self->expected_size += 2 * (entry->key.size + self->documents[document].key.size);
     }
     return true;
 }
@@ -208,7 +213,8 @@ static void derive(struct collection_op *op) {
         const uint32_t document = self->position++;
         if (!self->documents[document].found) { continue; }
         if (!derive_document(op, document)) { return; }
-        if (self->expected_count >= ENTRIES_MAX || self->expected_size >= ENTRIES_SIZE_MAX) {
+        if (self->expected_count >= ENTRIES_MAX ||
+            self->expected_size >= collection__batch_size_max(op)) {
             self->document_count = self->position;
         }
         if (collection__is_tired(op, self->documents[document].value.size)) {

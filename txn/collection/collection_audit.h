@@ -58,6 +58,10 @@ void collection__audit_deinit(struct collection_audit *self);
 // Runs an audit whose inputs are set. It must be the first member of op->state.
 void collection__audit(struct collection_op *op, collection_step_fn next);
 
+// Returns the size in bytes from which a batch takes no further writes. It is well below the limit
+// on a commit.
+size_t collection__batch_size_max(const struct collection_op *op);
+
 // Both return false if they have ended the call.
 // Adds a key to the attempt's read set.
 NODISCARD bool collection__depend_on(struct collection_op *op, struct slice key);

@@ -118,6 +118,10 @@ static void on_swept(struct collection_op *op) {
 static void delete_entries(struct collection_op *op) {
     struct change *self = op->state;
     for (uint32_t i = 0; i < op->row_count; i++) {
+        if (i > 0 && op->buffer->bytes >= collection__batch_size_max(op)) {
+            op->resume = op->rows[i].key;
+            break;
+        }
         const struct command_mutation mutation = {COMMAND_DELETE, .key = op->rows[i].key};
         if (!collection__buffer(op, &mutation)) { return; }
     }

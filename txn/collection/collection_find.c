@@ -99,8 +99,8 @@ static bool restarts_for_later_pages(struct collection_op *op) {
     return true;
 }
 
-// Left to itself, an idle shard chooses an old snapshot. Other shards may have dropped that, or have
-// many newer versions. A replica may also choose one that the others have yet to close.
+// An idle shard chooses an old snapshot, which other shards may have dropped or long overwritten. A
+// replica may also choose one that the others have yet to close.
 static void prepare_for_shards(struct collection_op *op) {
     struct find *self = op->state;
     if (!command_consistency_is_strong(op->level.consistency)) {

@@ -278,6 +278,7 @@ static void check_entries(struct collection_op *op) {
     while (self->position < op->row_count) {
         const struct command_row *document = &op->rows[self->position];
         if (!check_entry(op, &self->rows[self->position++], document)) { return; }
+        if (op->buffer != NULL && op->buffer->bytes >= collection__batch_size_max(op)) { break; }
         if (collection__is_tired(op, document->value.size)) {
             collection__yield(op, check_entries);
             return;
