@@ -27,6 +27,14 @@ cluster_suite(
         "thin_streams_test",
     ],
     slow = {
+        "collection_reads_test": [
+            "BackfillTest",
+            "FindTest.test_a_follower_serves_a_find_without_a_quorum",
+            "FindTest.test_a_strong_find_sees_acknowledged_updates_that_leave_entries_alone",
+            "FindTest.test_a_transaction_finds_its_own_writes",
+            "KeyspaceTest",
+            "StrictFindTest",
+        ],
         "collection_test": [
             "RestoreTest",
             "ThreeNodesTest",

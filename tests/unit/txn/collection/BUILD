@@ -24,3 +24,26 @@ lightcone_cc_library(
     "collection_guard_test",
     "collection_write_test",
 ]]
+
+lightcone_cc_library(
+    name = "collection_pages",
+    testonly = True,
+    srcs = ["collection_pages.c"],
+    hdrs = ["collection_pages.h"],
+    deps = [
+        ":collection_fixture",
+        "//txn/collection",
+    ],
+)
+
+[lightcone_cc_test(
+    name = name,
+    srcs = [name + ".c"],
+    deps = [
+        ":collection_pages",
+        "//txn/command",
+    ],
+) for name in [
+    "collection_change_test",
+    "collection_find_test",
+]]
