@@ -33,7 +33,7 @@ def compare(ours: Ours, postgres: Postgres, work: tuple[object, ...], rounds: in
         node_us = 1e6 * (cpu_seconds(ours.pids) - before) / our["calls"]
         their = json.loads(output_of("node", program, f"postgresql://bench@127.0.0.1:{postgres.port}/postgres", *work))
         runs.append((our["ops_s"], their["ops_s"], node_us, our["client_cpu_us_per_op"], their["client_cpu_us_per_op"]))
-    our_rate, their_rate, node_us, client_us, pg_us = map(statistics.median, zip(*runs))
+    our_rate, their_rate, node_us, client_us, pg_us = (float(statistics.median(column)) for column in zip(*runs))
     return our_rate / their_rate, (f"{our_rate:,.0f} per second, PostgreSQL {their_rate:,.0f}; "
                                    f"CPU per call: node {node_us:.0f} µs, client {client_us:.0f} µs, pg {pg_us:.0f} µs")
 

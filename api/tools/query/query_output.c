@@ -132,11 +132,15 @@ static void hold_cell(struct query_output *self, size_t index, struct slice text
 static void release_held(struct query_output *self) {
     self->is_holding = false;
     if (self->bold) { put_string(self, "\033[1m"); }
-    for (size_t at = 0, i = 0; at < self->held.size; i++) {
+    bool is_bold = self->bold;
+    for (size_t at = 0, i = 0; at < self->held.size;) {
         const struct slice text = slice_from_string((const char *)self->held.data + at);
-        put_table_cell(self, i % self->column_count, text);
-        if (self->bold && i + 1 == self->column_count) { put_string(self, "\033[0m"); }
+        put_table_cell(self, i, text);
         at += text.size + 1;
+        if (++i < self->column_count) { continue; }
+        if (is_bold) { put_string(self, "\033[0m"); }
+        is_bold = false;
+        i = 0;
     }
     buf_reset(&self->held);
 }
