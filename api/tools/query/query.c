@@ -117,9 +117,10 @@ static enum status add_table(struct query *self, const char *name, uint64_t at) 
     struct err err = {0};
     const enum status st = source->describe(source->ctx, name, at, &indexes, &err);
     if (st != STATUS_OK) {
-        return query__fail(
-            self, st, st == STATUS_NOT_FOUND ? "the names of collections are case-sensitive" : NULL,
-            "%s", err.message[0] != '\0' ? err.message : status_text(st));
+        const char *hint = at != 0 ? "check the name, and whether the collection existed at --at"
+                                   : "the names of collections are case-sensitive";
+        return query__fail(self, st, st == STATUS_NOT_FOUND ? hint : NULL, "%s",
+                           err.message[0] != '\0' ? err.message : status_text(st));
     }
     struct query_table *table = query__table_create(self, name, indexes);
     LL_PREPEND(self->tables, table);
@@ -268,15 +269,16 @@ static bool step(struct query *self, sqlite3_stmt *statement) {
     return code == SQLITE_ROW && query__continues(self);
 }
 
-static void print_rows(struct query *self, sqlite3_stmt *statement,
+// The headings come from the statement as it was written.
+static void print_rows(struct query *self, sqlite3_stmt *statement, sqlite3_stmt *written,
                        const struct query_token *tokens) {
     const int count = sqlite3_column_count(statement);
     struct query_heading *headings = mem_alloc_array((size_t)count, sizeof(*headings));
     struct query_value *values = mem_alloc_array((size_t)count, sizeof(*values));
     bool has_row = step(self, statement);
     for (int i = 0; i < count; i++) {
-        const char *type = sqlite3_column_decltype(statement, i);
-        headings[i].name = sqlite3_column_name(statement, i);
+        const char *type = sqlite3_column_decltype(written, i);
+        headings[i].name = sqlite3_column_name(written, i);
         if (headings[i].name == NULL) {
             (void)query__fail_memory(self);
         } else {
@@ -336,23 +338,32 @@ static void run(struct query *self, const struct query_token *tokens) {
     buf_init(&sql, TEXT_BUF_MAX);
     text_add_string(&sql, explains ? "EXPLAIN QUERY PLAN " : "");
     text_add_string(&sql, start);
-    sqlite3_stmt *statement = NULL;
-    enum status st = prepare(self, text_string(&sql), &statement);
+    sqlite3_stmt *written = NULL;
+    enum status st = prepare(self, text_string(&sql), &written);
     if (st == STATUS_OK && self->tables != NULL && self->tables->next != NULL) {
-        (void)sqlite3_finalize(statement);
-        statement = NULL;
+        (void)sqlite3_finalize(written);
+        written = NULL;
         st = align_tables(self);
-        if (st == STATUS_OK) { st = prepare(self, text_string(&sql), &statement); }
+        if (st == STATUS_OK) { st = prepare(self, text_string(&sql), &written); }
     }
+    struct buf changed;
+    buf_init(&changed, TEXT_BUF_MAX);
+    sqlite3_stmt *rewritten = NULL;
+    if (st == STATUS_OK && query__rewrite(self, text_string(&sql), &changed)) {
+        st = prepare(self, text_string(&changed), &rewritten);
+    }
+    sqlite3_stmt *statement = rewritten != NULL ? rewritten : written;
     if (st == STATUS_OK && !sqlite3_stmt_readonly(statement)) { st = fail_read_only(self); }
     if (st == STATUS_OK) { st = query__time_check_literals(self, tokens); }
     if (st == STATUS_OK) { st = bind_all(self, statement, !explains); }
     if (st == STATUS_OK && explains) {
         print_plan(self, statement);
     } else if (st == STATUS_OK) {
-        print_rows(self, statement, tokens);
+        print_rows(self, statement, written, tokens);
     }
-    (void)sqlite3_finalize(statement);
+    (void)sqlite3_finalize(rewritten);
+    (void)sqlite3_finalize(written);
+    buf_deinit(&changed);
     buf_deinit(&sql);
 }
 

@@ -176,7 +176,7 @@ static enum status send_batch(struct batch *self) {
             *key_count = *key_count / 2;
             table->keys_max = *key_count;
         } else if (st != STATUS_OK) {
-            return query__fail(query, st, NULL, "collection \"%.80s\": %s", table->name,
+            return query__fail(query, st, NULL, "%s",
                                err.message[0] != '\0' ? err.message : status_text(st));
         } else if (has_cleared) {
             return query__fail_memory(query);

@@ -17,6 +17,7 @@ enum { QUERY_EQUALS_MAX = 8, QUERY_TERMS_MAX = QUERY_EQUALS_MAX + 2 };
 enum { QUERY_PAGE_ROWS_MIN = 32, QUERY_PAGE_ROWS_MAX = 1000, QUERY_WINDOW_FIRST = 16 };
 
 #define QUERY_TIME_COLLATION "TIME"
+#define QUERY_TIME_FUNCTION  "lightcone_time"
 
 struct query {
     const struct query_options *options;
@@ -64,6 +65,9 @@ struct query_token {
 struct query_token *query__tokenize(const char *sql);
 // Whether the token is this keyword or sign.
 bool query__token_is(const struct query_token *token, const char *text);
+// Likewise for a list that ends with NULL.
+bool query__token_in(const struct query_token *token, const char *const *words);
+#define QUERY_TOKEN_IN(token, ...) query__token_in(token, (const char *const[]){__VA_ARGS__, NULL})
 // Whether the right side of an IN has a COLLATE clause.
 bool query__has_collated_in(const struct query_token *tokens);
 // Returns the shape of a computed result column, from the expression behind its name.
@@ -81,6 +85,14 @@ enum status query__time_refuse(struct query *self, struct slice text);
 // Refuses a literal that a date function would turn into NULL, such as '-1 week'.
 NODISCARD enum status query__time_check_literals(struct query *self,
                                                  const struct query_token *tokens);
+
+// --- query_rewrite.c
+
+// Appends a valid statement, changed so that comparisons with a time compare instants. Returns
+// whether that took a change.
+bool query__rewrite(const struct query *query, const char *sql, struct buf *out);
+// The SQL function that it inserts. It formats a time, and returns any other value unchanged.
+void query__rewrite_time(sqlite3_context *context, int count, sqlite3_value **arguments);
 
 // --- query_table.c: the columns of a collection
 

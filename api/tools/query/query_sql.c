@@ -79,13 +79,12 @@ bool query__token_is(const struct query_token *token, const char *text) {
            text_is_named(token->text, text);
 }
 
-static bool is_one_of(const struct query_token *token, const char *const *words) {
+bool query__token_in(const struct query_token *token, const char *const *words) {
     for (; *words != NULL; words++) {
         if (query__token_is(token, *words)) { return true; }
     }
     return false;
 }
-#define IS_ONE_OF(token, ...) is_one_of(token, (const char *const[]){__VA_ARGS__, NULL})
 
 bool query__has_collated_in(const struct query_token *tokens) {
     uint32_t in_depth = UINT32_MAX;  // of the outermost IN that is still open
@@ -107,13 +106,13 @@ static bool is_name(const struct query_token *token) {
 
 static bool ends_item(const struct query_token *token) {
     return token->kind == QUERY_TOKEN_END ||
-           IS_ONE_OF(token, ",", ")", ";", "FROM", "WHERE", "UNION", "EXCEPT", "INTERSECT", "ORDER",
-                     "LIMIT");
+           QUERY_TOKEN_IN(token, ",", ")", ";", "FROM", "WHERE", "UNION", "EXCEPT", "INTERSECT",
+                          "ORDER", "LIMIT");
 }
 
 static bool is_alias(const struct query_token *token) {
     return is_name(token) && ends_item(token + 1) &&
-           (token[-1].kind == QUERY_TOKEN_STRING || IS_ONE_OF(token - 1, "AS", ")"));
+           (token[-1].kind == QUERY_TOKEN_STRING || QUERY_TOKEN_IN(token - 1, "AS", ")"));
 }
 
 // Returns the start of the outermost expression with this alias that is at least `depth` deep.
@@ -132,7 +131,7 @@ static const struct query_token *find_aliased(const struct query_token *tokens, 
     if (alias == NULL) { return NULL; }
     const struct query_token *it = alias - 1;
     while (it->kind != QUERY_TOKEN_END && it->depth >= alias->depth &&
-           (it->depth > alias->depth || !IS_ONE_OF(it, ",", "SELECT", "DISTINCT", "ALL"))) {
+           (it->depth > alias->depth || !QUERY_TOKEN_IN(it, ",", "SELECT", "DISTINCT", "ALL"))) {
         it--;
     }
     return it + 1;
@@ -148,9 +147,9 @@ static const struct query_token *last_operand(const struct query_token *start,
             continue;
         }
         if (ends_item(it) || query__token_is(it, "AS") || (it > start && is_alias(it))) { break; }
-        if (IS_ONE_OF(it, "->", "->>")) {
+        if (QUERY_TOKEN_IN(it, "->", "->>")) {
             *out_arrow = it;
-        } else if (it->kind == QUERY_TOKEN_SIGN ? !IS_ONE_OF(it, ".", "(")
+        } else if (it->kind == QUERY_TOKEN_SIGN ? !QUERY_TOKEN_IN(it, ".", "(")
                                                 : query__token_is(it, "CASE")) {
             return NULL;
         }
@@ -160,9 +159,9 @@ static const struct query_token *last_operand(const struct query_token *start,
 }
 
 static bool returns_json(const struct query_token *function) {
-    return IS_ONE_OF(function, "json", "json_array", "json_object", "json_group_array",
-                     "json_group_object", "json_insert", "json_replace", "json_set", "json_patch",
-                     "json_remove", "json_quote");
+    return QUERY_TOKEN_IN(function, "json", "json_array", "json_object", "json_group_array",
+                          "json_group_object", "json_insert", "json_replace", "json_set",
+                          "json_patch", "json_remove", "json_quote");
 }
 
 // Returns the expression that has the same shape as this one, or else NULL and the shape.
@@ -179,8 +178,8 @@ static const struct query_token *reduce(const struct query_token *tokens,
     if (query__token_is(start, "(")) { return start + 1 + query__token_is(start + 1, "SELECT"); }
     if (query__token_is(start + 1, "(")) {
         if (returns_json(start)) { *out = QUERY_SHAPE_JSON; }
-        return IS_ONE_OF(start, "coalesce", "ifnull", "nullif", "min", "max", "first_value",
-                         "last_value", "lag", "lead")
+        return QUERY_TOKEN_IN(start, "coalesce", "ifnull", "nullif", "min", "max", "first_value",
+                              "last_value", "lag", "lead")
                    ? start + 2
                    : NULL;
     }

@@ -95,6 +95,8 @@ class Generator:
         if operator == "SELECT":
             other = column if column == "t" else self.choice([column, self.choice(SCALARS)])
             return f"{name} IN (SELECT z.{other}{collate} FROM y z WHERE z.i = {self.value('i')})"
+        if column == "t" and not operator.startswith("IS") and self.dice.random() < 0.3:
+            name = f"«{table}.doc->>'t'¦{name}»"
         if operator == "BETWEEN":
             return f"{name} BETWEEN {self.value(column)} AND {self.value(column)}"
         if "NULL" in operator:

@@ -191,6 +191,9 @@ TEST(test_conditions_become_the_narrowest_safe_requests) {
         {"email = 'a' COLLATE NOCASE", "all"},
         {"email IN (SELECT 'A' COLLATE NOCASE)", "all"},
         {"email LIKE 'a%'", "all"},
+        {"email > '2027-01-08T09:00Z'", "email >\"2027-01-08T09:00Z\""},
+        {"email > datetime('2027-01-08')", "all"},
+        {"key = date('2027-01-08')", "get 1"},
         {"email = 5", "all"},
         {"email = 2 + 3", "email"},
         {"email > 'a' AND email <= 'c'", "email >\"a\" <=\"c\""},
@@ -303,6 +306,7 @@ TEST(test_all_collections_use_the_latest_snapshot) {
 // --- Times
 
 TEST(test_times_compare_as_instants) {
+    static const char *const noon = "noon=2027-01-08T13:00+01";
     static const char *const cases[][2] = {
         {"placed >= datetime('2027-01-15 17:00', '-7 days')", ""},
         {"placed >= datetime('2027-01-15 09:00', '-7 days')", "0\n"},
@@ -312,14 +316,28 @@ TEST(test_times_compare_as_instants) {
         {"placed = '2027-01-08T10:00:00.000+01:00'", "0\n"},
         {"placed IN ('2027-01-08 00:30:00.250000', '2027-01-08T09:00Z')", "0\n1\n"},
         {"placed BETWEEN '2027-01-08T00:30' AND '2027-01-08 00:31'", "1\n"},
+        {"doc->>'placed' >= datetime('2027-01-08 17:00')", ""},
+        {"t.doc->>'placed'>='2027-01-08'AND 1", "0\n1\n"},
+        {"NOT (json_extract(doc, '$.placed') NOT BETWEEN '2027-01-08' AND :noon)", "0\n1\n"},
+        {"date('2027-01-08') <> doc->>'email'", "0\n"},
+        {"1 GROUP BY key HAVING max(placed) >= '2027-01-08T10:00+01:00'", "0\n"},
+        {"key IN (SELECT key FROM (SELECT key, max(placed) placed FROM t GROUP BY 1) WHERE "
+         "placed = '2027-01-08T09:00Z')",
+         "0\n"},
+        {"doc->>'placed' || '' = '2027-01-08T09:00:00Z'", "0\n"},
+        {"doc->>'placed' >= date('2027-01-08')", "0\n1\n"},
         {"date(placed) = '2027-01-08'", "0\n1\n"},
         {"coalesce(placed, '') > datetime('2027-01-08 00:30')", "0\n1\n"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         char sql[256];
         (void)snprintf(sql, sizeof(sql), "SELECT key FROM t WHERE %s", cases[i][0]);
+        fixture.options.parameters = &noon;
+        fixture.options.parameter_count = strstr(sql, ":noon") != NULL;
         assert_string_equal(run(sql), cases[i][1]);
     }
+    (void)run("SELECT sum(doc->>'placed' < '2027-01-08 01:00') FROM t");
+    assert_string_equal(fixture.printed, "sum(doc->>'placed' < '2027-01-08 01:00')\n1\n");
     assert_string_equal(run("SELECT placed FROM t"),
                         "2027-01-08 09:00:00\n2027-01-08 00:30:00.250\n\n");
     assert_string_equal(
