@@ -17,7 +17,7 @@ static struct query_value of_text(struct slice text) {
 
 struct query_value query__value_of_sql(sqlite3_value *value) {
     const int type = sqlite3_value_type(value);
-    if (type == SQLITE_NULL) { return (struct query_value){QUERY_NULL}; }
+    if (type == SQLITE_NULL) { return (struct query_value){.kind = QUERY_NULL}; }
     if (type == SQLITE_INTEGER) { return of_integer(sqlite3_value_int64(value)); }
     if (type == SQLITE_FLOAT) {
         return (struct query_value){QUERY_REAL, .real = sqlite3_value_double(value)};
@@ -41,7 +41,7 @@ struct query_value query__value_of_json(struct slice json, struct buf *scratch) 
     const enum json_kind kind = json_kind_of(json);
     int64_t integer = kind == JSON_KIND_TRUE;
     if (kind == JSON_KIND_MISSING || kind == JSON_KIND_NULL) {
-        return (struct query_value){QUERY_NULL};
+        return (struct query_value){.kind = QUERY_NULL};
     }
     if (kind == JSON_KIND_FALSE || kind == JSON_KIND_TRUE ||
         (kind == JSON_KIND_NUMBER && json_number_to_int64(json, &integer))) {

@@ -28,8 +28,8 @@ static const struct lc_index indexes[] = {
 };
 
 static const char *const documents[] = {
-    "{\"email\":\"ann@x\",\"customer\":7,\"placed\":\"2027-01-08T09:00:00Z\",\"amount\":5,"
-    "\"tags\":[\"a\",\"b\"],\"big\":9007199254740993,\"paid\":true,\"note\":\"[]\"}",
+    ("{\"email\":\"ann@x\",\"customer\":7,\"placed\":\"2027-01-08T09:00:00Z\",\"amount\":5,"
+     "\"tags\":[\"a\",\"b\"],\"big\":9007199254740993,\"paid\":true,\"note\":\"[]\"}"),
     "{\"customer\":7,\"placed\":\"2027-01-07T23:30:00.25-01:00\",\"tags\":\"b\",\"key\":\"k\"}",
     "{\n\"customer\":8.0,\"address\":{\"city\":\"=Oslo, \\\"N\\\"\"},\"amount\":0.1}",
 };
