@@ -43,8 +43,8 @@ static struct lc_refusal lc_check_write(struct lc_client *self, const struct lc_
 }
 
 static struct lc_refusal lc_check(struct lc_client *self, const struct lc_doc_request *doc) {
-    if (doc->write != NULL) { return lc_check_write(self, doc->write); }
-    if (doc->get != NULL) {
+    if (doc->kind == LC_KIND_DOC_WRITE) { return lc_check_write(self, doc->write); }
+    if (doc->kind == LC_KIND_DOC_GET) {
         return lc__doc_check_read(self, doc->get->keyspace, &doc->get->snapshot);
     }
     return lc__doc_check_read(self, doc->find->keyspace, &doc->find->snapshot);
@@ -105,8 +105,9 @@ static enum status lc_encode_write(struct lc_request *request, const struct lc_d
 }
 
 static enum status lc_encode(struct lc_request *request, const struct lc_doc_request *doc) {
-    if (doc->write != NULL) { return lc_encode_write(request, doc->write); }
-    return doc->get != NULL ? lc_encode_get(request, doc->get) : lc_encode_find(request, doc->find);
+    if (doc->kind == LC_KIND_DOC_WRITE) { return lc_encode_write(request, doc->write); }
+    return doc->kind == LC_KIND_DOC_GET ? lc_encode_get(request, doc->get)
+                                        : lc_encode_find(request, doc->find);
 }
 
 static enum status lc_start(struct lc_client *self, const void *ctx, const struct lc_call *call) {

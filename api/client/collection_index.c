@@ -85,8 +85,8 @@ static void lc_indexes_of(Lightcone__V1__IndexListResponse *response, struct lc_
             *fields++ = (struct lc_index_field){index->fields[k]->path, index->fields[k]->type};
         }
     }
-    *out = (struct lc_indexes){
-        items, (uint32_t)response->n_indexes, response->snapshot, {response, items}};
+    *out = (struct lc_indexes){items, (uint32_t)response->n_indexes, response->snapshot,
+                               .memory = {response, items}};
 }
 
 enum status lc_index_list(struct lc_client *self, const struct lc_collection *collection,
@@ -100,7 +100,10 @@ enum status lc_index_list(struct lc_client *self, const struct lc_collection *co
     struct lc_reply reply;
     void *response = lc_ask(self, &step, &lightcone__v1__index_list_response__descriptor, &reply);
     *out = (struct lc_indexes){0};
-    if (response != NULL) { lc_indexes_of(response, out); }
+    if (response != NULL) {
+        lc_indexes_of(response, out);
+        out->certificate = reply.result.certificate;
+    }
     return lc__reply_to_err(&reply, err);
 }
 

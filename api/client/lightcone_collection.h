@@ -224,6 +224,7 @@ struct lc_indexes {
     const struct lc_index *items;  // in the order of their creation
     uint32_t count;
     uint64_t snapshot;
+    struct lc_certificate certificate;
     void *memory[2];  // private
 };
 // A NULL snapshot means LC_STRONG. After an error, the list is empty.

@@ -59,9 +59,11 @@ enum status lc__reply_to_err(struct lc_reply *reply, struct err *err) {
     const struct lc_result *result = &reply->result;
     const enum status st = result->outcome == LC_UNKNOWN ? STATUS_UNKNOWN_OUTCOME : result->status;
     if (st != STATUS_OK) {
-        (void)err_set(err, st, "%.*s%s%.*s", (int)result->field.size, result->field.data,
-                      result->field.size > 0 ? ": " : "", (int)result->message.size,
-                      result->message.data);
+        // The message of an index's error names that index already.
+        const size_t size =
+            slice_has_prefix(result->message, SLICE_LITERAL("index \"")) ? 0 : result->field.size;
+        (void)err_set(err, st, "%.*s%s%.*s", (int)size, result->field.data, size > 0 ? ": " : "",
+                      (int)result->message.size, result->message.data);
     }
     lc_reply_free(reply);
     return st;

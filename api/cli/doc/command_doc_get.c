@@ -53,7 +53,7 @@ static enum cli_exit run(struct cli *cli) {
     struct lc_doc_reply reply;
     exit = lc_doc_get_wait(cli->session->client, &get, cli->timeout_ms, &reply) == STATUS_OK
                ? report(cli, &get, &reply.doc)
-               : doc_fail(cli, &reply.doc.result, NULL);
+               : session_fail(cli, &reply.doc.result, NULL);
     lc_doc_reply_free(&reply);
     return exit;
 }

@@ -56,7 +56,7 @@ static enum cli_exit run_list(struct cli *cli) {
     }
     columns_show(out, "indexes", NULL, "NAME, FIELDS, UNIQUE, STATE");
     if (!are_ready) { cli_note(cli, "repeat `doc index create` to finish an incomplete index"); }
-    read_options_note(cli, cli->session, &(struct lc_certificate){.timestamp = indexes.snapshot});
+    read_options_note(cli, cli->session, &indexes.certificate);
     lc_indexes_free(&indexes);
     return CLI_OK;
 }
@@ -99,7 +99,7 @@ static enum cli_exit change_index(struct cli *cli, const struct lc_index *create
     } else {
         const bool may_resume = status_is_retryable(st) || st == STATUS_DEADLINE_EXCEEDED ||
                                 st == STATUS_UNKNOWN_OUTCOME;
-        exit = doc_fail(cli, &reply.result, may_resume ? "repeat the command to resume" : NULL);
+        exit = session_fail(cli, &reply.result, may_resume ? "repeat the command to resume" : NULL);
     }
     lc_reply_free(&reply);
     return exit;

@@ -67,7 +67,7 @@ static enum cli_exit fail_rejected(struct cli *cli, const struct lc_doc_mutation
         if (!slice_equal(reason, slice_from_string(hints[i][0]))) { continue; }
         hint = arena_format("nothing was changed; %s", hints[i][1]);
     }
-    return doc_fail(cli, result, hint);
+    return session_fail(cli, result, hint);
 }
 
 static enum cli_exit fail_unknown(struct cli *cli, const struct lc_doc_mutation *mutation,
@@ -104,7 +104,7 @@ static enum cli_exit run(struct cli *cli, enum lc_doc_action action) {
     } else if (st == STATUS_CONDITION_FAILED) {
         exit = fail_rejected(cli, &mutation, &reply.doc.result);
     } else {
-        exit = doc_fail(cli, &reply.doc.result, NULL);
+        exit = session_fail(cli, &reply.doc.result, NULL);
     }
     lc_doc_reply_free(&reply);
     return exit;

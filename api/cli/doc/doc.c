@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/doc/doc.h"
 
-#include "api/client/lightcone_warning.h"
 #include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/document.h"
 #include "api/toolkit/base/text.h"
@@ -81,8 +80,6 @@ const char *doc_find_twin(struct cli *cli, struct lc_doc_key key, struct lc_snap
                         args_flag(&cli->args, "literal") ? ", without --literal" : "");
 }
 
-// --- Failures
-
 enum cli_exit doc_fail_missing(struct cli *cli, struct lc_doc_key key,
                                struct lc_snapshot snapshot) {
     const char *twin = doc_find_twin(cli, key, snapshot);
@@ -90,12 +87,6 @@ enum cli_exit doc_fail_missing(struct cli *cli, struct lc_doc_key key,
                          arena_format("collection \"%.100s\" has no document %.200s",
                                       args_operand(&cli->args, 1), doc_key_text(key)),
                          twin != NULL ? twin : "lightcone doc find lists the existing documents");
-}
-
-enum cli_exit doc_fail(struct cli *cli, const struct lc_result *result, const char *hint) {
-    struct lc_result shown = *result;
-    if (cli->format != CLI_JSON && lc_result_reason(result).size > 0) { shown.field = SLICE_EMPTY; }
-    return session_fail(cli, &shown, hint);
 }
 
 // --- Printing

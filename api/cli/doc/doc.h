@@ -25,8 +25,6 @@ const char *doc_key_text(struct lc_doc_key key);
 // sentence that says so. Otherwise returns NULL, also if the read fails.
 const char *doc_find_twin(struct cli *cli, struct lc_doc_key key, struct lc_snapshot snapshot);
 enum cli_exit doc_fail_missing(struct cli *cli, struct lc_doc_key key, struct lc_snapshot snapshot);
-// As session_fail, but does not repeat the name of an index, which the message has already.
-enum cli_exit doc_fail(struct cli *cli, const struct lc_result *result, const char *hint);
 
 // Prints a document: indented on a terminal, and otherwise on one line.
 void doc_print(struct cli *cli, struct slice json);

@@ -68,7 +68,9 @@ static void report_text(struct cli *cli, const struct cli_error *error, const ch
     text_add_string(&text, colour ? "\033[31m" : "");
     add_command_name(&text, cli);
     text_add_string(&text, colour ? "\033[0m: " : ": ");
-    if (error->field != NULL && error->field[0] != '\0') {
+    // The message of an index's error names that index already.
+    if (error->field != NULL && error->field[0] != '\0' &&
+        !slice_has_prefix(slice_from_string(message), SLICE_LITERAL("index \""))) {
         text_escape(&text, slice_from_string(error->field), TEXT_LINE);
         text_add_string(&text, ": ");
     }

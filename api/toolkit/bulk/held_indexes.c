@@ -115,7 +115,12 @@ static const char *name_of(struct slice root) {
     return lc_tuple_get(packed, 0, name) == STATUS_OK ? name->data : "";
 }
 
-// Sets `failure` unless it is set.
+// An outage would cost each further index a timeout.
+static bool is_outage(enum status st) {
+    return st == STATUS_DEADLINE_EXCEEDED || st == STATUS_UNAVAILABLE;
+}
+
+// Keeps the first failure, unless an outage follows it.
 static void create_index(struct held_indexes *self, struct cli *cli, struct slice root,
                          const struct collection_index *index, struct err *failure) {
     ARENA_SCOPE;
@@ -131,28 +136,31 @@ static void create_index(struct held_indexes *self, struct cli *cli, struct slic
     struct lc_reply reply;
     const enum status st = index_change_run(cli, &change, &reply);
     self->created_count += st == STATUS_OK && change.progress.changed;
-    (void)session_end_reply(&reply, st, "", failure->status == STATUS_OK ? failure : NULL);
+    (void)session_end_reply(&reply, st, "",
+                            failure->status == STATUS_OK || is_outage(st) ? failure : NULL);
+}
+
+static void create_indexes(struct held_indexes *self, struct cli *cli, const struct rows_row *row,
+                           struct err *failure) {
+    const struct collection_key key = classify(self, row->key);
+    struct collection_schema *schema = NULL;
+    if (key.kind != COLLECTION_KEY_SCHEMA ||
+        collection_schema_parse(key.root, row->value, &schema) != STATUS_OK) {
+        return;
+    }
+    for (uint32_t i = 0; i < schema->index_count && !is_outage(failure->status); i++) {
+        create_index(self, cli, key.root, &schema->indexes[i], failure);
+    }
+    collection_schema_unref(schema);
 }
 
 enum cli_exit held_indexes_create(struct held_indexes *self, struct cli *cli) {
     struct err failure = {0};
-    struct rows_row row;
     self->is_reading = false;
-    // An outage would cost each further index a timeout.
-    for (bool end = self->roots.count == 0; !end && failure.status != STATUS_DEADLINE_EXCEEDED &&
-                                            failure.status != STATUS_UNAVAILABLE &&
-                                            read_row(self, &row, &end, &failure) == STATUS_OK &&
-                                            !end;) {
-        const struct collection_key key = classify(self, row.key);
-        struct collection_schema *schema = NULL;
-        if (key.kind != COLLECTION_KEY_SCHEMA ||
-            collection_schema_parse(key.root, row.value, &schema) != STATUS_OK) {
-            continue;
-        }
-        for (uint32_t i = 0; i < schema->index_count; i++) {
-            create_index(self, cli, key.root, &schema->indexes[i], &failure);
-        }
-        collection_schema_unref(schema);
+    for (bool end = self->roots.count == 0; !end && !is_outage(failure.status);) {
+        struct rows_row row;
+        if (read_row(self, &row, &end, &failure) != STATUS_OK) { break; }
+        if (!end) { create_indexes(self, cli, &row, &failure); }
     }
     if (failure.status == STATUS_OK) { return CLI_OK; }
     return cli_fail_err(cli, &failure,

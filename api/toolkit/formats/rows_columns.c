@@ -63,23 +63,19 @@ static enum status check_overlaps(const struct rows_columns *self, struct err *e
     return STATUS_OK;
 }
 
-// An index on "email" would ignore the column "Email", and so accept duplicates.
-static enum status check_field(const struct rows_columns *self, const struct csv_record *names,
-                               const char *path, const char **out_lacking, struct err *err) {
+// Gives an indexed path the column "Email" if there is no "email", as for the key. Otherwise a
+// unique index would accept any number of duplicates. Returns false if no column holds the path.
+static bool claim_column(struct rows_columns *self, const struct rows_collection *collection,
+                         const char *path) {
     for (size_t i = 0; i < self->count; i++) {
-        if (document_paths_overlap(self->items[i].path, slice_from_string(path))) {
-            return STATUS_OK;
-        }
+        if (document_paths_overlap(self->items[i].path, slice_from_string(path))) { return true; }
     }
-    for (size_t i = 0; i < names->count; i++) {
-        const struct slice name = csv_trim(csv_field(names, i));
-        if (!rows__is_similar(name, path)) { continue; }
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "the column \"%.*s\" would not be indexed; rename it to \"%.40s\"",
-                       rows__shown(name), (const char *)name.data, path);
+    for (struct rows_column *it = self->items; it < self->items + self->count; it++) {
+        if (it->field != NULL || !rows__is_similar(it->path, path)) { continue; }
+        *it = column_of(collection, it->position, slice_from_string(path));
+        return true;
     }
-    if (*out_lacking == NULL) { *out_lacking = path; }
-    return STATUS_OK;
+    return false;
 }
 
 enum status rows__columns_init(struct rows_columns *self, struct rows *rows,
@@ -88,18 +84,23 @@ enum status rows__columns_init(struct rows_columns *self, struct rows *rows,
     *self = (struct rows_columns){.items = mem_alloc_array(names->count + 1, sizeof(*self->items))};
     for (size_t i = 0; i < names->count; i++) {
         const struct slice name = csv_trim(csv_field(names, i));
-        if (name.size == 0) { continue; }
-        const struct rows_column column = column_of(collection, i, name);
-        if (column.field != NULL || !rows__is_key_column(rows->table, i)) {
-            self->items[self->count++] = column;
+        if (name.size > 0) { self->items[self->count++] = column_of(collection, i, name); }
+    }
+    for (size_t i = 0; i < collection->field_count; i++) {
+        const char *path = collection->fields[i].path;
+        if (!claim_column(self, collection, path) && rows->lacking_field == NULL) {
+            rows->lacking_field = path;
         }
     }
-    qsort(self->items, self->count, sizeof(*self->items), by_place);
-    enum status st = check_overlaps(self, err);
-    for (size_t i = 0; i < collection->field_count && st == STATUS_OK; i++) {
-        st = check_field(self, names, collection->fields[i].path, &rows->lacking_field, err);
+    size_t kept = 0;
+    for (const struct rows_column *it = self->items; it < self->items + self->count; it++) {
+        if (it->field != NULL || !rows__is_key_column(rows->table, it->position)) {
+            self->items[kept++] = *it;
+        }
     }
-    return st;
+    self->count = kept;
+    qsort(self->items, self->count, sizeof(*self->items), by_place);
+    return check_overlaps(self, err);
 }
 
 void rows__columns_deinit(struct rows_columns *self) {

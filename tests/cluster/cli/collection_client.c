@@ -275,6 +275,30 @@ TEST(test_a_transaction_sees_its_writes_and_survives_a_rejection) {
 TEST_AGAIN(test_a_transaction_sees_its_writes_and_survives_a_rejection, unary, setup_unary,
            teardown);
 
+static enum status write_in_vain(struct lc_txn *txn, void *ctx) {
+    lc_doc_reply_free(&reply);
+    OK(lc_txn_doc_write(txn, ctx, 1, &reply));
+    return lc_txn_put(txn, JSON("raw"), JSON("in another shard"));
+}
+
+// If the node skipped such a write, a lost commit would be settled in the wrong shard.
+TEST(test_a_write_that_changes_nothing_is_still_the_home) {
+    OK(write_one(mutation(LC_DOC_PUT, 1, "{}")));
+    struct lc_doc_mutation writes[] = {mutation(LC_DOC_UPDATE, 1, "{}"),
+                                       mutation(LC_DOC_DELETE, 2, "")};
+    writes[1].missing_ok = true;
+    for (size_t i = 0; i < 2; i++) {
+        struct lc_reply ran;
+        struct lc_reply asked;
+        const struct lc_txn_options options = {.keyspace = collection.keyspace};
+        OK(lc_txn_run(client, &options, write_in_vain, &writes[i], &ran));
+        OK(lc_txn_settle_wait(client, options.keyspace, ran.result.txn, ran.result.home, &asked));
+        assert_int_equal(asked.result.timestamp, ran.result.timestamp);
+        lc_reply_free(&asked);
+        lc_reply_free(&ran);
+    }
+}
+
 TEST(test_clearing_a_prefix_makes_room_for_the_entries) {
     create_index("integer[]", false);
     fill(600, "[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20]");

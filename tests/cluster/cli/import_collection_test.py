@@ -77,7 +77,7 @@ class DocumentsTest(CollectionCase):
 
     def test_the_columns_of_postgresql(self):
         self.index("by_id id:int64", "by_tag 'tags:string[]'", "by_city address.city:string placed:time", "by_name name:string")
-        self.sh(IMPORT, b'id,tags,address,placed\n1,"{a,""b c""}","{""city"": ""Oslo""}",2030-01-01 01:00:00+01\n2,,,\n',
+        self.sh(IMPORT, b'ID,Tags,address,placed\n1,"{a,""b c""}","{""city"": ""Oslo""}",2030-01-01 01:00:00+01\n2,,,\n',
                 says='no column holds the indexed field "name"')
         self.assertEqual(self.documents(), {(1,): {"id": 1, "tags": ["a", "b c"], "address": {"city": "Oslo"}, "placed": "2030-01-01 01:00:00+01"},
                                             (2,): {"id": 2, "tags": None, "address": None, "placed": None}})
@@ -99,7 +99,7 @@ class DocumentsTest(CollectionCase):
                 ("""--key '["users", "doc", {id}]'""", b'{"id": 999}', "only the document's own key"),
                 ("--value-column a", b"id,a\n999,[]\n", "line 2: the document: expected a JSON object"),
                 ("", b'id,email,a.n\n999,e,"1,234"\n', 'line 2: column "a.n", which is indexed: expected an integer'),
-                ("", b"id,Email,a.n\n999,e,1\n", 'line 1: the column "Email" would not be indexed'),
+                ("", b"id,Email,a.n\n999,taken,1\n", "line 2: .*by_email"),
                 ("", b"id,email,a,a.n\n999,e,,1\n", "lies inside"),
                 ("", b"id,email,a.n\n500,e,1\nx,f,1\n", "line 3: .*not a plain integer")]:
             with self.subTest(says=says):
