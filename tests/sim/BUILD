@@ -143,6 +143,38 @@ lightcone_cc_test(
 )
 
 lightcone_cc_library(
+    name = "collection_checker",
+    testonly = True,
+    srcs = [
+        "collection_checker.c",
+        "collection_model.c",
+    ],
+    hdrs = [
+        "collection_checker.h",
+        "collection_model.h",
+    ],
+    deps = [
+        "//dataplane/base",
+        "//deploy/bazel/sys:jansson",
+    ],
+)
+
+lightcone_cc_test(
+    name = "collection_checker_test",
+    srcs = ["collection_checker_test.c"],
+    deps = [":collection_checker"],
+)
+
+lightcone_cc_test(
+    name = "schema_change_test",
+    srcs = ["schema_change_test.c"],
+    deps = [
+        "//tests/unit/txn/collection:collection_fixture",
+        "//txn/gateway",
+    ],
+)
+
+lightcone_cc_library(
     name = "world",
     testonly = True,
     srcs = [
@@ -155,6 +187,10 @@ lightcone_cc_library(
         "checks_final.c",
         "checks_print.c",
         "clients.c",
+        "clients_collections.c",
+        "clients_collections_calls.c",
+        "clients_collections_internal.h",
+        "clients_collections_old.c",
         "clients_counts.c",
         "clients_deletions.c",
         "clients_deliveries.c",
@@ -226,6 +262,7 @@ lightcone_cc_library(
         "backup_log.h",
         "checks.h",
         "clients.h",
+        "clients_collections.h",
         "clients_counts.h",
         "clients_deletions.h",
         "clients_deliveries.h",
@@ -284,6 +321,7 @@ lightcone_cc_library(
     ],
     deps = [
         ":audit",
+        ":collection_checker",
         ":expiry_judge",
         ":home_checker",
         ":merge_checker",
@@ -305,6 +343,8 @@ lightcone_cc_library(
         "//tests/sim/disk",
         "//tests/sim/disk:sim_log",
         "//txn/apply",
+        "//txn/collection",
+        "//txn/collection:format",
         "//txn/command",
         "//txn/crdt",
         "//txn/fence",

@@ -114,7 +114,9 @@ static void on_done(struct sim_call *call, const struct router_result *result) {
     struct sim_world *world = call->world;
     if (self->told != NULL) { self->told(self, result); }
     const bool served = result != NULL && result->status == STATUS_OK;
-    uint64_t pause_ns = prng_between(&self->prng, 1, world->plan.think_ns_max + AGAIN_NS);
+    const uint64_t think_ns =
+        self->think_ns_max != 0 ? self->think_ns_max : world->plan.think_ns_max;
+    uint64_t pause_ns = prng_between(&self->prng, 1, think_ns + AGAIN_NS);
     if (served && prng_chance(&self->prng, 1, 2)) { pause_ns = 1; }
     sim_world_put(world, &self->step, world->now_ns + pause_ns + self->rest_ns);
 }

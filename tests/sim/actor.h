@@ -14,6 +14,7 @@ struct sim_actor {
     struct prng prng;
     struct sim_event step;
     uint64_t rest_ns;          // added to the pause behind an answer; `told` may set it
+    uint64_t think_ns_max;     // 0 = the plan's
     uint64_t budget_ns;        // of each call; 0 = drawn as the plan says
     bool outlasts;             // it goes on when the clients stop
     struct sim_node *gateway;  // `ask` may set it; NULL = any

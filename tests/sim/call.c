@@ -28,7 +28,7 @@ static void finish(struct sim_call *self, const struct router_result *result) {
 static bool is_strict(const struct sim_call *self) {
     struct slice key = self->call.key;
     struct command_scan scan;
-    if (!self->world->plan.strict) { return false; }
+    if (!self->world->plan.strict || self->send != NULL) { return false; }
     if (command_traits(self->call.kind).subject == COMMAND_OF_RANGE &&
         command_scan_decode(self->call.payload, &scan) == STATUS_OK) {
         key = scan.start;
@@ -57,7 +57,7 @@ static void on_done(struct router_call *call, const struct router_result *result
     struct sim_call *self = (struct sim_call *)call;
     if (!self->active || !self->started) { return; }
     if (is_strict(self)) { check_real_time(self, result); }
-    sim_writers_end(self, result);
+    if (self->send == NULL) { sim_writers_end(self, result); }
     finish(self, result);
 }
 
@@ -94,14 +94,18 @@ static void on_start(struct sim_world *world, struct sim_event *event) {
     self->call.key = buf_slice(&self->key);
     self->call.key_high = buf_slice(&self->key_high);
     self->call.payload = buf_slice(&self->payload);
-    sim_writers_begin(self);
+    if (self->send == NULL) { sim_writers_begin(self); }
     if (self->key_high.size == 0) { span_keys(&self->call); }
     self->call.deadline_ns = sim_node_mono_ns(node) + self->budget_ns;
     self->call.done = on_done;
     if (is_strict(self)) {
         self->bound = real_time_begin(&world->scenarios.real_time, &self->call);
     }
-    gateway_start(node_core_gateway(node->core), &self->call);
+    if (self->send != NULL) {
+        self->send(self);
+    } else {
+        gateway_start(node_core_gateway(node->core), &self->call);
+    }
     sim_node_touch(node);
 }
 

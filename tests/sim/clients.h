@@ -29,7 +29,8 @@ struct sim_call {
     struct buf key;
     struct buf key_high;  // empty = key
     void (*done)(struct sim_call *self, const struct router_result *result);
-    struct sim_call *next;  // of the world's active calls
+    void (*send)(struct sim_call *self);  // replaces gateway_start, without stamps; may be NULL
+    struct sim_call *next;                // of the world's active calls
 };
 
 void sim_call_init(struct sim_call *self, struct sim_world *world);

@@ -33,7 +33,8 @@ static const char *const mutant_names[SIM_MUTANT_COUNT] = {
 static const char *const storm_names[SIM_STORM_COUNT] = {
     "none", "leaders", "members", "transfers", "snapshots", "releases", "commits"};
 
-static const char *const plan_names[SIM_PLAN_COUNT] = {"current", "upgrade"};
+static const char *const plan_names[SIM_PLAN_COUNT] = {"current", "upgrade", "collections",
+                                                       "collections_upgrade"};
 
 const char *sim_plan_name(enum sim_plan_id id) {
     ASSERT((unsigned)id < SIM_PLAN_COUNT);

@@ -89,8 +89,10 @@ enum sim_mutant {
 };
 
 enum sim_plan_id {
-    SIM_PLAN_CURRENT,  // starts at the newest cluster version
-    SIM_PLAN_UPGRADE,  // starts at CLUSTER_VERSION_MIN, and upgrades under faults
+    SIM_PLAN_CURRENT,      // starts at the newest cluster version
+    SIM_PLAN_UPGRADE,      // starts at CLUSTER_VERSION_MIN, and upgrades under faults
+    SIM_PLAN_COLLECTIONS,  // these two add the collection workload
+    SIM_PLAN_COLLECTIONS_UPGRADE,
     SIM_PLAN_COUNT
 };
 
@@ -190,6 +192,12 @@ struct sim_plan {
     bool expiry;                 // and some put keys that expire, or hold a lock
     bool sleeper;                // a leader stands still for an hour before the faults begin
 
+    // See collections.md.
+    bool collections;
+    bool array_indexes;        // which lock release 0.5's client out
+    uint64_t index_change_ns;  // the longest pause between two changes by one client
+    uint64_t cutoff_lead_us;
+
     uint64_t split_every_ns;  // at most, between two splits; 0 = none
     uint64_t merge_every_ns;  // likewise for merges of shards
     bool halves;              // some leave the key to the leader
@@ -242,12 +250,17 @@ static inline bool sim_plan_collects(const struct sim_plan *self) {
     return self->retention_ms != 0 || self->clock_error_us_max != 0;
 }
 
+static inline bool sim_plan_upgrades(const struct sim_plan *self) {
+    return self->id == SIM_PLAN_UPGRADE || self->id == SIM_PLAN_COLLECTIONS_UPGRADE;
+}
+
 // The version that the cluster is founded at.
 static inline uint32_t sim_plan_version(const struct sim_plan *self) {
     return self->old_version != 0 ? self->old_version : CLUSTER_VERSION_MAX;
 }
 
-// The plan that a seed runs unless one is named. A third of the seeds upgrade.
+// The plan that a seed runs unless one is named. A third of the seeds upgrade, and a quarter have a
+// collection.
 enum sim_plan_id sim_plan_of_seed(uint64_t seed);
 // faults_allowed masks what may be drawn (SIM_FAULTS_ALL for everything).
 void sim_plan_draw(struct sim_plan *self, enum sim_plan_id id, uint64_t seed,

@@ -34,6 +34,11 @@ static bool feature(const struct sim_plan *self, const char *name, uint64_t perc
     return has_all_features(self) || chance(self, name, percent);
 }
 
+// Workloads that never touch a collection are rarer beside it, which makes those runs cheaper.
+static bool workload(const struct sim_plan *self, const char *name, uint64_t percent) {
+    return feature(self, name, self->collections ? percent / 3 : percent);
+}
+
 // Many short runs cover more combinations than a few long ones. Outcomes need a long run to expire.
 static void draw_length(struct sim_plan *self) {
     if (self->kept_us != 0 || chance(self, "long", 5)) { return; }
@@ -42,11 +47,15 @@ static void draw_length(struct sim_plan *self) {
 
 enum sim_plan_id sim_plan_of_seed(uint64_t seed) {
     const struct sim_plan plan = {.seed = seed};
-    return chance(&plan, "upgrade", 33) ? SIM_PLAN_UPGRADE : SIM_PLAN_CURRENT;
+    const bool upgrades = chance(&plan, "upgrade", 33);
+    if (chance(&plan, "collections", 25)) {
+        return upgrades ? SIM_PLAN_COLLECTIONS_UPGRADE : SIM_PLAN_COLLECTIONS;
+    }
+    return upgrades ? SIM_PLAN_UPGRADE : SIM_PLAN_CURRENT;
 }
 
 static void draw_version(struct sim_plan *self) {
-    if (self->id != SIM_PLAN_UPGRADE) { return; }
+    if (!sim_plan_upgrades(self)) { return; }
     self->old_version = CLUSTER_VERSION_MIN;
     self->old_nodes = chance(self, "old nodes", 50);
     self->keeps_version = !has_all_features(self) && chance(self, "never finalized", 20);
@@ -54,7 +63,7 @@ static void draw_version(struct sim_plan *self) {
 }
 
 static void draw_workloads(struct sim_plan *self) {
-    if (self->txn_client_count == 0 && feature(self, "transactions", 45)) {
+    if (self->txn_client_count == 0 && workload(self, "transactions", 45)) {
         self->txn_client_count = (uint32_t)between(self, "transaction clients", 2, 5);
     }
     if (self->txn_client_count > 0 && feature(self, "interactive", 66)) {
@@ -64,19 +73,29 @@ static void draw_workloads(struct sim_plan *self) {
         self->contention = (enum sim_contention)between(self, "contention kind",
                                                         SIM_CONTENTION_EVEN, SIM_CONTENTION_SLOW);
     }
-    self->ids = feature(self, "ids", 40);
-    self->counts = feature(self, "counts", 40);
-    self->merges = feature(self, "merges", 40);
-    self->effects = feature(self, "effects", 40);
+    self->ids = workload(self, "ids", 40);
+    self->counts = workload(self, "counts", 40);
+    self->merges = workload(self, "merges", 40);
+    self->effects = workload(self, "effects", 40);
     self->traces = self->effects && feature(self, "traces", 75);
-    self->streams = feature(self, "streams", 40);
-    self->grants = feature(self, "grants", 40);
-    self->expiry = feature(self, "expiry", 50);
+    self->streams = workload(self, "streams", 40);
+    self->grants = workload(self, "grants", 40);
+    self->expiry = workload(self, "expiry", 50);
+}
+
+static void draw_collections(struct sim_plan *self) {
+    if (self->id != SIM_PLAN_COLLECTIONS && self->id != SIM_PLAN_COLLECTIONS_UPGRADE) { return; }
+    self->collections = true;
+    self->client_count = 2;
+    self->array_indexes = chance(self, "array indexes", 50);
+    self->index_change_ns = 250 * MS << between(self, "index changes", 0, 4);
+    self->cutoff_lead_us =
+        (UINT64_C(25000) << between(self, "cutoff lead", 0, 5)) + 10 * self->far_ns_max / 1000;
 }
 
 static void draw_services(struct sim_plan *self) {
     static const uint64_t retentions_ms[] = {200, 1000, 1000, 1000, 3000};
-    if (feature(self, "splits", 50)) {
+    if (feature(self, "splits", self->collections ? 90 : 50)) {
         self->split_every_ns = chance(self, "split bursts", 25) ? 200 * MS : self->fault_ns / 4;
     }
     self->operates = feature(self, "driver", 75);
@@ -174,7 +193,7 @@ static void draw_faults(struct sim_plan *self) {
 static void draw_homes(struct sim_plan *self) {
     static const char *const layouts[] = {"012",   "010",   "01200", "00012",
                                           "01010", "01201", "01230", "01230"};
-    if (!feature(self, "homes", 30)) { return; }
+    if (!workload(self, "homes", 30)) { return; }
     if (chance(self, "more nodes", 50)) { self->node_count = SIM_NODES_MAX; }
     const char *layout = layouts[self->node_count == 3 ? chance(self, "two regions", 25)
                                                        : between(self, "layout", 2, 7)];
@@ -234,7 +253,7 @@ static void draw_scenarios(struct sim_plan *self) {
     if (!self->disasters && chance(self, "restores", 30)) {
         self->restore_every_ms = (uint32_t)between(self, "restore interval", 2000, 6000);
     }
-    if (feature(self, "swaps", 25)) {
+    if (workload(self, "swaps", 25)) {
         self->swap_every_ms = (uint32_t)between(self, "swap interval", 500, 3000);
     }
     self->read_regions =
@@ -264,6 +283,7 @@ static void resolve_conflicts(struct sim_plan *self) {
 void sim_plan_mix(struct sim_plan *self) {
     draw_length(self);
     draw_version(self);
+    draw_collections(self);
     draw_workloads(self);
     draw_services(self);
     draw_faults(self);

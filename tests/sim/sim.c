@@ -318,8 +318,8 @@ int main(int argc, const char **argv) {
     struct poptOption table[] = {
         {"seed", 's', POPT_ARG_LONGLONG, &options.seed, 0, "replay one seed", "N"},
         {"seeds", 'S', POPT_ARG_STRING, &options.seeds, 0, "run a range of seeds", "A..B"},
-        {"plan", 'p', POPT_ARG_STRING, &options.plan, 0, "current or upgrade; default: by seed",
-         "NAME"},
+        {"plan", 'p', POPT_ARG_STRING, &options.plan, 0,
+         "current, upgrade, collections or collections_upgrade; default: by seed", "NAME"},
         {"jobs", 'j', POPT_ARG_INT, &options.jobs, 0, "run so many seeds at once", "N"},
         {"pairs", 0, POPT_ARG_NONE, &options.pairs, 0, "require all pairs, even of few seeds",
          NULL},

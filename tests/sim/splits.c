@@ -41,6 +41,10 @@ static struct slice draw_key(struct sim_splits *self) {
                  {2, "L4"}, {2, "L7"}, {3, "M\0\1"}, {3, "M\0\2"}, {1, "S"},    {1, "X"},
                  {1, "X"},  {1, "X"},  {1, "X"},     {3, "X\0\2"}, {3, "X\0\4"}};
     enum { OF_EXPIRY = 6 };  // the last ones: they leave keys that expire on shards of their own
+    if (sim_collections_want_split(self->world) ||
+        (self->world->plan.collections && prng_chance(&self->prng, 1, 2))) {
+        return sim_collections_split_key(self->world, &self->prng, self->key);
+    }
     const struct shard_homes *homes = &self->world->homes.current;
     if (homes->count > 0 && prng_chance(&self->prng, 1, 2)) {
         const uint32_t home = homes->keyspaces[prng_below(&self->prng, homes->count)];
@@ -57,9 +61,9 @@ static struct slice draw_key(struct sim_splits *self) {
 
 static void on_step(struct sim_world *world, struct sim_event *event) {
     struct sim_splits *self = &world->splits;
+    (void)event;
     if (world->clients_stop) { return; }
-    sim_world_put(world, event,
-                  world->now_ns + prng_between(&self->prng, 1, world->plan.split_every_ns));
+    sim_splits_start(self);
     struct sim_node *node = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
     const uint32_t created = world->plan.shard_count + 2 * world->plan.region_count;
     if (is_calling(self) || world->checks.shard_count > created + SPLITS_MAX || !node->up ||
@@ -95,8 +99,9 @@ void sim_splits_deinit(struct sim_splits *self) {
 void sim_splits_start(struct sim_splits *self) {
     struct sim_world *world = self->world;
     if (world->plan.split_every_ns == 0) { return; }
-    sim_world_put(world, &self->step,
-                  world->now_ns + prng_between(&self->prng, 1, world->plan.split_every_ns));
+    const uint64_t most_ns =
+        sim_collections_want_split(world) ? 100 * MS : world->plan.split_every_ns;
+    sim_world_put(world, &self->step, world->now_ns + prng_between(&self->prng, 1, most_ns));
 }
 
 // --- Judges ---

@@ -83,7 +83,7 @@ static bool all_run_new_release(const struct sim_world *world) {
 }
 
 bool sim_upgrade_is_complete(struct sim_world *world) {
-    if (world->plan.id != SIM_PLAN_UPGRADE) { return true; }
+    if (!sim_plan_upgrades(&world->plan)) { return true; }
     if (world->plan.keeps_version) { return all_run_new_release(world); }
     return world->upgrade.raised > 0 && sim_upgrade_has_reached(world, CLUSTER_VERSION_MAX);
 }

@@ -227,6 +227,7 @@ static void world_deinit(struct sim_world *self) {
     sim_past_deinit(&self->past);
     sim_actor_deinit(&self->grants.actor);
     sim_expiry_deinit(self);
+    sim_collections_deinit(self);
     sim_homes_deinit(self);
     sim_scenarios_deinit(self);
     sim_archive_deinit(&self->archive);
@@ -434,6 +435,7 @@ static void load(struct sim_world *self) {
     if (self->plan.retention_ms != 0) { sim_actor_start(&self->past.actor); }
     if (self->plan.grants) { sim_actor_start(&self->grants.actor); }
     sim_expiry_start(self);
+    sim_collections_start(self);
     sim_homes_start(self);
     sim_scenarios_start(self);
     sim_archive_start(&self->archive);
@@ -450,7 +452,7 @@ static void load(struct sim_world *self) {
     sim_storm_start(&self->storm);
     sim_upgrade_start(&self->upgrade);
     // An upgraded cluster gets as much time with faults as a new one.
-    if (self->plan.id != SIM_PLAN_UPGRADE ||
+    if (!sim_plan_upgrades(&self->plan) ||
         sim_world_until(self, self->plan.fault_ns, sim_upgrade_is_complete)) {
         (void)sim_world_until(self, self->plan.fault_ns, never);
     }
@@ -542,10 +544,10 @@ static void settle(struct sim_world *self) {
     self->steward.last_client_done = true;
     sim_faults_heal(&self->faults);
     replace_slow_disks(self);
-    if (self->plan.id == SIM_PLAN_UPGRADE &&
-        !sim_await(self, sim_upgrade_is_complete, "upgraded")) {
+    if (sim_plan_upgrades(&self->plan) && !sim_await(self, sim_upgrade_is_complete, "upgraded")) {
         return;
     }
+    sim_collections_finish(self);
     sim_scenarios_settle(self);
     if (!await_rest(self)) { return; }
     if (self->plan.region_count > 0) {
@@ -632,6 +634,7 @@ static void audit(struct sim_world *self, struct sim_result *out) {
     sim_merges_audit(self);
     sim_past_audit(&self->past);
     sim_expiry_audit(self);
+    sim_collections_audit(self);
     sim_scenarios_audit(self);
     for (uint32_t key = 0; key < keys; key++) {
         mem_free(lists[key].items);

@@ -10,6 +10,7 @@
 #include "tests/sim/archive.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/clients.h"
+#include "tests/sim/clients_collections.h"
 #include "tests/sim/clients_counts.h"
 #include "tests/sim/clients_deliveries.h"
 #include "tests/sim/clients_effects.h"
@@ -80,6 +81,7 @@ struct sim_world {
     struct sim_past past;
     struct sim_grants grants;
     struct sim_expiry expiry;
+    struct sim_collections *collections;  // NULL unless the plan has them
     struct sim_homes homes;
     struct sim_home_load home_load;
     struct sim_scenarios scenarios;

@@ -6,6 +6,7 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "tests/sim/world.h"
+#include "txn/collection/collection_key.h"
 #include "txn/command/command_context.h"
 
 #include <inttypes.h>
@@ -117,6 +118,7 @@ static void audit_store(struct sim_world *world, struct engine *store) {
             mvcc_key_decode(engine_cursor_key(cursor), space, &key.size, &ts) == STATUS_OK &&
             mvcc_version_decode(engine_cursor_value(cursor), ts, &version) == STATUS_OK;
         ASSERT(decodes);
+        if (collection_key_is_candidate(key)) { continue; }  // its commits have no stamps
         const char *violation = version_violation(&world->scenarios.writers, key, &version);
         if (violation != NULL) {
             sim_fail(world, "writers: the version at %" PRIu64 " %s", ts.v, violation);

@@ -126,7 +126,12 @@ static void drive(struct gateway_raising *self) {
 }
 
 struct hlc_ts gateway_next_cutoff(struct gateway *self) {
-    return hlc_add_us(gateway__clock(self), COMMAND_CUTOFF_LEAD_US);
+    return hlc_add_us(gateway__clock(self),
+                      self->cutoff_lead_us != 0 ? self->cutoff_lead_us : COMMAND_CUTOFF_LEAD_US);
+}
+
+void gateway_set_cutoff_lead(struct gateway *self, uint64_t lead_us) {
+    self->cutoff_lead_us = lead_us;
 }
 
 static void reset(struct router_call *call) {

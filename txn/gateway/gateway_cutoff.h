@@ -15,6 +15,8 @@
 
 // Returns a cutoff for a schema change that begins now: ten seconds ahead.
 struct hlc_ts gateway_next_cutoff(struct gateway *self);
+// Replaces the ten seconds, for simulations.
+void gateway_set_cutoff_lead(struct gateway *self, uint64_t lead_us);
 // Raises the cutoff of every shard in [key, key_high), and waits for the prepares that it would
 // have refused. After OK, this gateway's commits follow all those. Commit the change with
 // `commit_before` = cutoff.

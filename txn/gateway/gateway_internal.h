@@ -351,6 +351,7 @@ struct gateway_guard {
 struct gateway {
     struct gateway_config config;
     struct gateway_split split;
+    uint64_t cutoff_lead_us;  // 0 = COMMAND_CUTOFF_LEAD_US
     struct heap txn_timers;
     struct gateway_txn **txns;  // txns_max + recoveries_max, made when first needed
     uint32_t txn_count;         // made
