@@ -34,6 +34,7 @@ struct collection_chunk {
 
 struct collection_service *collection_create(const struct collection_config *config) {
     ASSERT(config->env != NULL && config->hlc != NULL && config->gateway != NULL);
+    ASSERT(config->may_be_upgraded != NULL);
     struct collection_service *self = mem_alloc(sizeof(*self));
     self->config = *config;
     if (config->commit_size_max == 0) { self->config.commit_size_max = SHARD_COMMIT_SIZE_MAX; }
@@ -193,15 +194,17 @@ static void destroy(struct collection_run *run) {
 static void take_step(struct collection_run *run) {
     struct collection_op *op = &run->op;
     const collection_step_fn step = run->step;
+    // A call that exceeds the whole pool would be OVERLOADED forever.
+    const size_t size_max = min_u64(op->service->memory.capacity, CALL_MEMORY_SIZE_MAX);
     run->step = NULL;
     if (run->is_cancelled || op->service->is_closing) {
         collection__fail(op, STATUS_CANCELLED, "the call was cancelled");
-    } else if (run->memory_size > CALL_MEMORY_SIZE_MAX) {
+    } else if (run->memory_size > size_max) {
         collection__end(op, &(struct router_result){
                                 STATUS_INVALID_ARGUMENT,
-                                .detail = SLICE_LITERAL("the documents of this call take more than "
-                                                        "128 MiB; use fewer at a time"),
-                                .reason = "TOO_MANY_ENTRIES", .limit = CALL_MEMORY_SIZE_MAX});
+                                .detail = SLICE_LITERAL("the documents of this call take too much "
+                                                        "memory; use fewer at a time"),
+                                .reason = "TOO_MANY_ENTRIES", .limit = size_max});
     } else if (run->is_over_budget) {
         collection__fail(op, STATUS_OVERLOADED, "this node has too many documents in memory");
     } else if (run->work >= TURN_WORK_MAX) {

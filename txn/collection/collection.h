@@ -30,6 +30,9 @@ struct collection_config {
     size_t commit_size_max;  // of a commit with its entries; 0 = SHARD_COMMIT_SIZE_MAX
     size_t memory_size_max;  // a fair pool for all calls; 0 = 256 MiB
     size_t cache_size_max;   // for schemas; 0 = 8 MiB
+    // Whether other nodes may use version 14 although this one does not. They rely on the guard.
+    bool (*may_be_upgraded)(void *ctx);
+    void *ctx;
 };
 
 struct collection_service *collection_create(const struct collection_config *config);

@@ -47,11 +47,8 @@ static bool may_be_concerned(const struct router_call *call) {
 }
 
 // A restore copies a snapshot, and its shards check the run against their fence.
-static bool needs_guard(const struct collection_service *self, const struct router_call *call) {
-    if (shard_key_is_in_home(call->key) ||
-        !env_has_version(self->config.env, CLUSTER_VERSION_COLLECTIONS)) {
-        return false;
-    }
+static bool needs_guard(const struct router_call *call) {
+    if (shard_key_is_in_home(call->key)) { return false; }
     struct command_commit_reader reader = command_commit_mutations(call->payload);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         if (is_concerned(&mutation)) { return reader.restore.id == 0 || reader.restore.run == 0; }
@@ -118,6 +115,24 @@ static bool refuse_entry(struct collection_plan *plan, const struct collection_s
                                   "document; write the document, and the node updates its entries");
 }
 
+// A commit may have the entries of an earlier version of a document that it writes. The document
+// then overrides them.
+static bool writes_document(struct collection_plan *plan, const struct collection_scope *scope,
+                            struct slice primary) {
+    struct buf *key = &plan->op->service->key;
+    buf_reset(key);
+    if (collection_key_document(key, scope->root, primary) != STATUS_OK) { return false; }
+    const struct collection_cell *cell = collection__find_cell(plan, buf_slice(key));
+    return cell != NULL && cell->requested != NULL;
+}
+
+// Replaces the commit's mutation of an entry with what the key would hold without it.
+static bool override_entry(struct collection_plan *plan, struct collection_cell *cell) {
+    const struct collection_holding *held = collection__current(plan, cell, NULL);
+    if (held != NULL) { collection__set(cell, *held); }
+    return true;
+}
+
 static bool check_entry_delete(struct collection_plan *plan, const struct collection_scope *scope,
                                struct collection_entry entry) {
     struct collection_cell *cell = collection__cell(plan, entry.key);
@@ -127,7 +142,8 @@ static bool check_entry_delete(struct collection_plan *plan, const struct collec
         held->is_found ? collection__claim_of(plan, scope, held->value, &entry, NULL)
                        : COLLECTION_CLAIM_NONE;
     if (claim == COLLECTION_CLAIM_VALID || claim == COLLECTION_CLAIM_UNREADABLE) {
-        return refuse_entry(plan, scope, entry.index);
+        return writes_document(plan, scope, held->value) ? override_entry(plan, cell)
+                                                         : refuse_entry(plan, scope, entry.index);
     }
     collection__set(cell, (struct collection_holding){0});
     return true;
@@ -136,7 +152,7 @@ static bool check_entry_delete(struct collection_plan *plan, const struct collec
 static bool check_entry_put(struct collection_plan *plan, const struct collection_scope *scope,
                             const struct command_mutation *mutation,
                             struct collection_entry entry) {
-    const struct collection_cell *cell = collection__cell(plan, entry.key);
+    struct collection_cell *cell = collection__cell(plan, entry.key);
     if (cell->is_written && cell->written.is_found &&
         slice_equal(cell->written.value, mutation->value)) {
         return true;
@@ -148,6 +164,7 @@ static bool check_entry_put(struct collection_plan *plan, const struct collectio
         return collection__put_entry(plan, scope, &entry, holding, entry.index->is_ready);
     }
     if (claim == COLLECTION_CLAIM_PENDING) { return true; }
+    if (writes_document(plan, scope, mutation->value)) { return override_entry(plan, cell); }
     // A put that has already expired is a delete.
     const bool has_expired = mutation->expiry.kind == COMMAND_EXPIRES_AT &&
                              !hlc_before(plan->commit.snapshot, mutation->expiry.at);
@@ -371,7 +388,7 @@ static void on_rejected(struct collection_op *op) {
 
 static void start(struct collection_op *op) {
     static const struct collection_planner planner = {begin, take_item, collection__submit_change,
-                                                      on_rejected, collection__end};
+                                                      on_rejected, collection__sweep};
     struct collection_plan *plan =
         collection__plan_create(op, sizeof(struct collection_guarding), &planner);
     plan->original = ((const struct collection_guard *)(const void *)op->call)->original;
@@ -385,14 +402,26 @@ static void on_done(struct collection_call *call, const struct collection_result
     struct collection_guard *guard = (struct collection_guard *)(void *)call;
     struct router_call *original = guard->original;
     HASH_DEL(guard->service->guards, guard);
+    original->done(original, guard->sweep.has_begun ? &guard->sweep.result : &result->base);
+    buf_deinit(&guard->sweep.outcome);
+    buf_deinit(&guard->sweep.keys);
     mem_free(guard);
-    original->done(original, &result->base);
 }
 
 void collection_admit(struct collection_service *self, struct router_call *call,
                       enum gateway_rate_mode mode) {
-    if (call->kind != COMMAND_COMMIT || !may_be_concerned(call) || !needs_guard(self, call)) {
-        gateway_admit(self->config.gateway, call, mode);
+    const struct collection_config *config = &self->config;
+    const bool has_version = env_has_version(config->env, CLUSTER_VERSION_COLLECTIONS);
+    if (call->kind != COMMAND_COMMIT || !may_be_concerned(call) ||
+        !(has_version || config->may_be_upgraded(config->ctx)) || !needs_guard(call)) {
+        gateway_admit(config->gateway, call, mode);
+        return;
+    }
+    if (!has_version) {
+        const struct router_result result = {
+            STATUS_UNAVAILABLE,
+            .detail = SLICE_LITERAL("this node has yet to catch up with the cluster's upgrade")};
+        call->done(call, &result);
         return;
     }
     struct collection_guard *guard = mem_alloc(sizeof(*guard));

@@ -7,11 +7,25 @@
 #include "txn/collection/collection_plan.h"
 #include "txn/command/command_completion.h"
 
+// The deletion of the entries that a commit has left behind.
+struct collection_sweep {
+    bool has_begun;
+    struct router_result result;  // of the commit
+    struct buf outcome;           // its payload
+    struct buf keys;              // encoded slices
+    // Of the current batch.
+    size_t start, end;  // in `keys`
+    uint32_t count;
+    struct command_row *entries;
+    uint32_t *holders;  // the position of each entry's document among the rows
+};
+
 // Stands in for a client's commit.
 struct collection_guard {
     struct collection_call call;  // its `root` is the commit's lowest key
     struct collection_service *service;
     struct router_call *original;
+    struct collection_sweep sweep;
     struct table_handle hh;
 };
 
@@ -33,6 +47,11 @@ struct collection_guarding {
 // Describes a refusal, and returns false. The index may be NULL.
 bool collection__refuse_raw(struct collection_plan *plan, const struct collection_scope *scope,
                             const struct collection_index *index, const char *text);
+
+// --- collection_sweep.c
+
+// Takes the commit's final result, and ends the call once any deferred entries are deleted.
+void collection__sweep(struct collection_op *op, const struct router_result *result);
 
 // --- collection_guard_schema.c
 

@@ -111,7 +111,7 @@ static void refuse_range(struct collection_plan *plan, struct slice key) {
     const struct collection_scope *scope =
         collection__scope(plan, collection_key_classify(key).root);
     const bool is_delete = !collection__cell(plan, scope->key)->written.is_found;
-    plan->key = key;
+    plan->key = scope->key;  // the client may not be allowed to read the other key
     (void)collection__refuse_raw(plan, scope, NULL,
                                  is_delete ? "its schema cannot be deleted while index entries "
                                              "remain; drop its indexes first"

@@ -364,6 +364,17 @@ class RawTest(OneNodeCase):
         self.assertEqual((failed.result, failed.failed_condition, failed.failed_key), (pb.COMMIT_RESULT_CONDITION_FAILED, 1, row("b")))
         self.check_indexes()
 
+    def test_a_raw_write_may_follow_a_collection_write_in_a_transaction(self):
+        self.write(insert("ann", {"email": "a"}))
+        for last, email in ((raw_put(row("ann"), {"email": "a"}), "a"), (raw_put(row("ann"), {"email": "c"}), "c"),
+                            ({"delete": {"key": row("ann")}}, "")):
+            txn = self.begin()
+            txn.ask(doc_write={"writes": [update("ann", {"email": "b", "city": "Oslo"})]})
+            txn.write(last)
+            txn.commit()
+            self.assertEqual("".join(it for it in "abc" if self.find("email", it)), email)
+            self.check_indexes()
+
     def test_what_would_break_an_index_is_refused(self):
         def in_transaction(*mutations):
             txn = self.begin()
@@ -501,6 +512,9 @@ class GrantsTest(Case):
         self.assertEqual(list(self.allowed()), [])
         error = self.error(self.call, "Commit", mutations=[raw_put(row("ann"), {"email": "s"})])
         self.assertEqual((error.reason, "secret" in error.message), ("DUPLICATE", False))
+        self.become("schema", pb.ROLE_WRITER, SCHEMA)
+        error = self.error(self.call, "Commit", mutations=[{"delete": {"key": SCHEMA}}])
+        self.assertEqual((error.reason, error.key), ("INDEXED_COLLECTION", SCHEMA))
         self.become("reader", pb.ROLE_READER, pack("users"))
         self.assertEqual(list(self.allowed()), ["get", "find", "list", "verify"])
         self.become("writer", pb.ROLE_WRITER, pack("users"))

@@ -18,7 +18,10 @@ lightcone_cc_library(
 [lightcone_cc_test(
     name = name,
     srcs = [name + ".c"],
-    deps = [":collection_fixture"],
+    deps = [
+        ":collection_fixture",
+        "//dataplane/base",
+    ],
 ) for name in [
     "collection_cache_test",
     "collection_guard_test",

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Raw commits, including those that the clients of release 0.5 send.
+#include "dataplane/base/cluster_version.h"
 #include "tests/unit/txn/collection/collection_fixture.h"
 
 #define GUARDED "INDEXED_COLLECTION"
@@ -144,7 +145,129 @@ TEST(test_a_guarded_commit_can_be_withdrawn) {
     assert_int_not_equal(request->status, STATUS_OK);
 }
 
+static void as_upgraded(struct node_core_config *config) {
+    config->founded_version = CLUSTER_VERSION_COLLECTIONS - 1;
+}
+
+TEST(test_a_gateway_that_lags_behind_the_cluster_version_writes_no_document) {
+    struct fleet_node *node = &fleet->nodes[3];
+    fleet_stop(fleet, 3);
+    node->versions = (struct node_versions){.needed = CLUSTER_VERSION_COLLECTIONS,
+                                            .known = CLUSTER_VERSION_COLLECTIONS - 1};
+    node->holds_versions = true;
+    fleet->configure = as_upgraded;
+    fleet_start(fleet, 3);
+    fleet_run(fleet, 3000);
+    const struct command_mutation bob = put(doc_key("bob"), json("{'email':'a'}"));
+    const struct command_commit commit = {.mutation_count = 1, .mutations = &bob};
+    expect_end(wait_for(start_commit(3, 0, commit)), STATUS_UNAVAILABLE, "");
+    const struct command_mutation other = put(KEY("\2other\0"), LOW);
+    expect_end(wait_for(start_commit(
+                   3, 0, (struct command_commit){.mutation_count = 1, .mutations = &other})),
+               STATUS_OK, "");
+    node->holds_versions = false;
+    node->touched = true;
+    fleet_run(fleet, 100);
+    expect_end(wait_for(start_commit(3, 0, commit)), STATUS_INVALID_ARGUMENT, "DUPLICATE");
+}
+
+// --- Limits
+
+enum { WIDE_COUNT = 11, WIDE_ELEMENTS = 1000 };
+
+// Inserts documents that together have more entries than a commit can hold. Returns their deletes.
+static struct command_mutation *insert_wide_documents(void) {
+    create_index("tags", "tags", "integer[]", false);
+    const char *text = "0";
+    for (int i = 1; i < WIDE_ELEMENTS; i++) {
+        text = (const char *)printed("%s,%d", text, i).data;
+    }
+    struct command_mutation *deletes = keep(WIDE_COUNT * sizeof(deletes[0]));
+    for (int i = 0; i < WIDE_COUNT; i++) {
+        const char *name = (const char *)printed("%d", i).data;
+        insert(name, printed("{\"email\":\"%d\",\"tags\":[%s]}", i, text));
+        deletes[i] = delete_key(doc_key(name));
+    }
+    return deletes;
+}
+
+TEST(test_entries_that_do_not_fit_into_a_commit_of_deletes_follow_it) {
+    const struct command_commit commit = {.mutation_count = WIDE_COUNT,
+                                          .mutations = insert_wide_documents()};
+    const struct request *first = wait_for(start_commit(2, 7, commit));
+    expect_end(first, STATUS_OK, "");
+    assert_false(stored(doc_key("0")).found);
+    assert_string_equal(entries(), "1 \"a\" -> \"ann\"; 2 [null, \"ann\"] -> \"ann\"");
+
+    // A late retry deletes no document, and so must leave their entries too.
+    drop_index("tags");
+    (void)insert_wide_documents();
+    assert_int_equal(wait_for(start_commit(3, 7, commit))->timestamp.v, first->timestamp.v);
+    assert_true(stored(doc_key("0")).found);
+    assert_true(stored(entry_key(1, "0")).found);
+}
+
+TEST(test_a_full_transaction_is_not_refused_for_the_guesses_of_the_guard) {
+    enum { COUNT = 2 * (COMMAND_OPS_MAX / 4 - 1) };
+    struct command_span *reads = keep(COUNT * sizeof(reads[0]));
+    struct command_mutation *puts = keep(COUNT * sizeof(puts[0]));
+    for (int i = 0; i < COUNT; i += 2) {
+        const char *name = (const char *)printed("%d", i).data;
+        puts[i] = put(doc_key(name), printed("{\"email\":\"%d\"}", i));
+        puts[i + 1] = put(entry_key(1, name), primary_of(name));
+        reads[i].start = puts[i].key;
+        reads[i + 1].start = puts[i + 1].key;
+    }
+    const struct command_commit commit = {.snapshot = now(),
+                                          .read_count = COUNT,
+                                          .reads = reads,
+                                          .mutation_count = COUNT,
+                                          .mutations = puts};
+    expect_end(wait_for(start_commit(1, 0, commit)), STATUS_OK, "");
+}
+
+static void with_little_memory(struct node_core_config *config) {
+    config->memory_mb = 512;
+}
+
+TEST(test_a_commit_that_can_never_fit_into_memory_is_refused_for_good) {
+    enum { COUNT = 72, SIZE = 512 << 10 };
+    const struct slice large = slice_make(keep(SIZE), SIZE);
+    struct command_mutation deletes[COUNT];
+    for (int i = 0; i < COUNT; i++) {
+        deletes[i] = delete_key(doc_key((const char *)printed("%d", i).data));
+        plant(put(deletes[i].key, large));
+    }
+    fleet->configure = with_little_memory;
+    fleet_stop(fleet, 3);
+    fleet_start(fleet, 3);
+    fleet_run(fleet, 3000);
+    struct command_commit commit = {.mutation_count = COUNT, .mutations = deletes};
+    expect_end(wait_for(start_commit(3, 0, commit)), STATUS_INVALID_ARGUMENT, "TOO_MANY_ENTRIES");
+    commit.mutation_count = 2;
+    expect_end(wait_for(start_commit(3, 0, commit)), STATUS_OK, "");
+}
+
 // --- Entries and ranges
+
+// A transaction has buffered the entries of one version of a document, and then another version.
+TEST(test_the_last_version_of_a_document_overrides_the_entries_of_earlier_ones) {
+    insert("bob", json("{'email':'taken'}"));
+    const struct {
+        struct command_mutation last;
+        const char *entries;
+    } cases[] = {
+        {put(doc_key("ann"), json("{'email':'a'}")), "1 \"a\" -> \"ann\"; 1 \"taken\" -> \"bob\""},
+        {put(doc_key("ann"), json("{'email':'c'}")), "1 \"c\" -> \"ann\"; 1 \"taken\" -> \"bob\""},
+        {delete_key(doc_key("ann")), "1 \"taken\" -> \"bob\""}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const struct command_mutation all[] = {cases[i].last, delete_key(entry_key(1, "a")),
+                                               put(entry_key(1, "b"), primary_of("ann")),
+                                               put(entry_key(1, "taken"), primary_of("ann"))};
+        expect_end(transact(now(), doc_key("ann"), all, 4), STATUS_OK, "");
+        assert_string_equal(entries(), cases[i].entries);
+    }
+}
 
 TEST(test_an_entry_must_agree_with_its_document) {
     const struct command_mutation refused[] = {put(entry_key(1, "b"), primary_of("ann")),
