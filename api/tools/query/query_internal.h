@@ -17,7 +17,6 @@ enum { QUERY_EQUALS_MAX = 8, QUERY_TERMS_MAX = QUERY_EQUALS_MAX + 2 };
 enum { QUERY_PAGE_ROWS_MIN = 32, QUERY_PAGE_ROWS_MAX = 1000, QUERY_WINDOW_FIRST = 16 };
 
 #define QUERY_TIME_COLLATION "TIME"
-#define QUERY_TIME_FUNCTION  "lightcone_time"
 
 struct query {
     const struct query_options *options;
@@ -88,11 +87,20 @@ NODISCARD enum status query__time_check_literals(struct query *self,
 
 // --- query_rewrite.c
 
-// Appends a valid statement, changed so that comparisons with a time compare instants. Returns
-// whether that took a change.
+// Appends a valid statement, changed so that comparisons with a time compare instants, and those
+// with a number compare numbers. Returns whether that took a change.
 bool query__rewrite(const struct query *query, const char *sql, struct buf *out);
-// The SQL function that it inserts. It formats a time, and returns any other value unchanged.
-void query__rewrite_time(sqlite3_context *context, int count, sqlite3_value **arguments);
+
+// --- query_convert.c: the SQL functions that the rewrite inserts
+
+#define QUERY_AS_TIME           "lightcone_time"
+#define QUERY_AS_ORDERED_TIME   "lightcone_ordered_time"
+#define QUERY_AS_UTC            "lightcone_utc"
+#define QUERY_AS_NUMBER         "lightcone_number"
+#define QUERY_AS_ORDERED_NUMBER "lightcone_ordered_number"
+
+// Returns nonzero if SQLite fails.
+int query__convert_register(struct query *self);
 
 // --- query_table.c: the columns of a collection
 

@@ -2,23 +2,27 @@
 // Only a time column has the collation. `max(placed) < '2027-01-08T09:00Z'` and
 // `doc->>'sent' > datetime('now')` would compare two spellings as text. So where one side of a
 // comparison is visibly a time, both are passed through a function that gives times one spelling.
-// Adding COLLATE instead would leak into the enclosing expression, such as a CASE.
+// Adding COLLATE instead would leak into the enclosing expression, such as a CASE. Likewise, SQLite
+// ranks all text above all numbers, so that `doc->>'cents' > 1000` would hold for "90".
 #include "api/toolkit/base/text.h"
 #include "api/tools/query/query_internal.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/codec/json_scan.h"
 
+#include <ctype.h>
 #include <string.h>
 
 enum { DATE_SIZE = 10, OPERANDS_MAX = 3 };
 
 enum role {
     ROLE_OTHER,
+    ROLE_FIELD,  // a field of a document, which has no declared type
     ROLE_TIME_COLUMN,
     ROLE_STRING_COLUMN,
     ROLE_OTHER_COLUMN,
     ROLE_DATE,      // date(), or a literal or a parameter without a time of day
     ROLE_TIME,      // a literal or a parameter with it
-    ROLE_FUNCTION,  // datetime()
+    ROLE_FUNCTION,  // datetime() or CURRENT_TIMESTAMP
 };
 
 // The tokens from `start` up to `end`.
@@ -27,24 +31,25 @@ struct operand {
     enum role role;
 };
 
-// How many calls begin and end at a token.
+// The call that begins at a token, and how many end there.
 struct marks {
-    uint32_t opens, closes;
+    const char *function;
+    uint32_t closes;
 };
 
-void query__rewrite_time(sqlite3_context *context, int count, sqlite3_value **arguments) {
-    (void)count;
-    const struct query_value value = query__value_of_sql(arguments[0]);
-    int64_t us = 0;
-    if (value.kind != QUERY_TEXT || !query__time_parse(value.bytes, &us)) {
-        sqlite3_result_value(context, arguments[0]);
-        return;
-    }
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    query__time_format(&text, us);
-    query__value_return(context, &(struct query_value){QUERY_TEXT, .bytes = buf_slice(&text)});
-    buf_deinit(&text);
+struct rewriter {
+    const struct query *query;
+    const struct query_token *tokens;
+    struct marks *marks;
+    bool has_changed;
+};
+
+static void wrap(struct rewriter *self, const struct operand *operand, const char *function) {
+    struct marks *first = &self->marks[operand->start - self->tokens];
+    if (first->function != NULL) { return; }
+    first->function = function;
+    self->marks[operand->end - 1 - self->tokens].closes++;
+    self->has_changed = true;
 }
 
 // --- Operands
@@ -65,15 +70,32 @@ static enum role role_of_text(struct slice text) {
     return text.size == DATE_SIZE ? ROLE_DATE : ROLE_TIME;
 }
 
-static enum role role_of_parameter(const struct query *query, struct slice name) {
-    enum role role = ROLE_OTHER;
+static bool is_parameter(const struct query_token *token) {
+    return QUERY_TOKEN_IN(token, ":", "@") && token[1].kind == QUERY_TOKEN_WORD;
+}
+
+static struct slice parameter_value(const struct query *query, struct slice name) {
+    struct slice value = SLICE_EMPTY;
     for (size_t i = 0; i < query->options->parameter_count; i++) {
         const char *parameter = query->options->parameters[i];
         if (slice_has_prefix(slice_from_string(parameter), name) && parameter[name.size] == '=') {
-            role = role_of_text(slice_from_string(parameter + name.size + 1));
+            value = slice_from_string(parameter + name.size + 1);
         }
     }
-    return role;
+    return value;
+}
+
+// Whether the statement has `...->>'field' AS name`.
+static bool is_field_alias(const struct query_token *name) {
+    const struct query_token *it = name;
+    while (it[-1].kind != QUERY_TOKEN_END) {
+        it--;
+    }
+    for (; it->kind != QUERY_TOKEN_END; it++) {
+        if (!query__token_is(it, "->>") || it[1].kind != QUERY_TOKEN_STRING) { continue; }
+        if (slice_equal(it[2 + query__token_is(it + 2, "AS")].text, name->text)) { return true; }
+    }
+    return false;
 }
 
 static enum role role_of_name(const struct query *query, struct slice name) {
@@ -104,9 +126,11 @@ static bool read_operand(const struct query *query, const struct query_token *st
     *out = (struct operand){.start = start};
     if (it->kind == QUERY_TOKEN_STRING) {
         out->role = role_of_text(it++->text);
-    } else if (QUERY_TOKEN_IN(it, ":", "@") && it[1].kind == QUERY_TOKEN_WORD) {
-        out->role = role_of_parameter(query, it[1].text);
+    } else if (is_parameter(it)) {
+        out->role = role_of_text(parameter_value(query, it[1].text));
         it += 2;
+    } else if (QUERY_TOKEN_IN(it, "CURRENT_TIMESTAMP", "CURRENT_DATE")) {
+        out->role = query__token_is(it++, "CURRENT_DATE") ? ROLE_DATE : ROLE_FUNCTION;
     } else if (query__token_is(it, "(")) {
         it = skip_parentheses(it);
     } else if ((it->kind != QUERY_TOKEN_WORD && it->kind != QUERY_TOKEN_NAME) ||
@@ -115,6 +139,7 @@ static bool read_operand(const struct query *query, const struct query_token *st
     } else if (query__token_is(it + 1, "(")) {
         it = skip_parentheses(it + 1);
         if (query__token_is(start, "datetime")) { out->role = ROLE_FUNCTION; }
+        if (query__token_is(start, "json_extract")) { out->role = ROLE_FIELD; }
         // An equality with date() is usually a join of days, which must keep its automatic index.
         const bool is_equality = query__token_is(it, "=") || (query__token_is(start - 1, "=") &&
                                                               !QUERY_TOKEN_IN(start - 2, "<", ">"));
@@ -127,7 +152,7 @@ static bool read_operand(const struct query *query, const struct query_token *st
     }
     while (QUERY_TOKEN_IN(it, "->", "->>") &&
            (it[1].kind == QUERY_TOKEN_STRING || it[1].kind == QUERY_TOKEN_WORD)) {
-        out->role = ROLE_OTHER;
+        out->role = ROLE_FIELD;
         it += 2;
     }
     out->end = it;
@@ -175,6 +200,106 @@ static unsigned roles_to_convert(const struct operand *operands, size_t count) {
     return has_function || (roles & (1U << ROLE_DATE | 1U << ROLE_TIME)) != 0 ? roles : 0;
 }
 
+static bool is_ordering(const struct query_token *sign) {
+    return QUERY_TOKEN_IN(sign, ">", "BETWEEN") ||
+           (query__token_is(sign, "NOT") && query__token_is(sign + 1, "BETWEEN")) ||
+           (query__token_is(sign, "<") && !query__token_is(sign + 1, ">"));
+}
+
+// Asked only of a comparison that needs it, because it may read the whole statement.
+static bool is_field(const struct operand *operand) {
+    const struct query_token *last = operand->end - 1;
+    return operand->role == ROLE_FIELD ||
+           (operand->role == ROLE_OTHER && last->kind == QUERY_TOKEN_WORD && is_field_alias(last));
+}
+
+static void convert_times(struct rewriter *self, const struct query_token *start) {
+    struct operand operands[OPERANDS_MAX];
+    const size_t count = read_comparison(self->query, start, operands);
+    const unsigned roles = roles_to_convert(operands, count);
+    for (size_t i = 0; i < count; i++) {
+        if ((roles & 1U << operands[i].role) == 0) { continue; }
+        const bool is_strict = is_ordering(operands[0].end) && is_field(&operands[i]);
+        wrap(self, &operands[i], is_strict ? QUERY_AS_ORDERED_TIME : QUERY_AS_TIME);
+    }
+}
+
+// --- Numbers
+
+// Returns the token after a numeric literal or parameter, or NULL.
+static const struct query_token *skip_number(const struct query *query,
+                                             const struct query_token *it) {
+    if (is_parameter(it)) {
+        const struct slice json = json_scan_value(parameter_value(query, it[1].text));
+        return json_kind_of(json) == JSON_KIND_NUMBER ? it + 2 : NULL;
+    }
+    it += QUERY_TOKEN_IN(it, "-", "+");
+    it += query__token_is(it, ".");
+    if (it->kind != QUERY_TOKEN_WORD || !isdigit(it->text.data[0])) { return NULL; }
+    return query__token_is(it + 1, ".") && it[2].kind == QUERY_TOKEN_WORD ? it + 3 : it + 1;
+}
+
+// Whether a comparison's sign, BETWEEN or IN begins here, and is followed by a number.
+static bool compares_with_number(const struct query *query, const struct query_token *it) {
+    it += query__token_is(it, "NOT");
+    if (query__token_is(it, "IN") && query__token_is(it + 1, "(")) {
+        it += 2;
+    } else {
+        it = query__token_is(it, "BETWEEN") ? it + 1 : skip_sign(it);
+    }
+    it = it != NULL ? skip_number(query, it) : NULL;
+    return it != NULL && !query__token_is(it, "|");
+}
+
+static void convert_number(struct rewriter *self, const struct query_token *start) {
+    struct operand operand;
+    const struct query_token *sign = skip_number(self->query, start);
+    if (sign != NULL) {
+        const struct query_token *right = skip_sign(sign);
+        if (right == NULL || !read_operand(self->query, right, &operand) ||
+            !follows_expression(operand.end)) {
+            return;
+        }
+    } else if (read_operand(self->query, start, &operand) &&
+               compares_with_number(self->query, operand.end)) {
+        sign = operand.end;
+    } else {
+        return;
+    }
+    const bool may_be_text = query__token_is(operand.start + 1, "(") &&
+                             QUERY_TOKEN_IN(operand.start, "strftime", "substr", "trim", "replace",
+                                            "coalesce", "ifnull", "nullif");
+    if (may_be_text || is_field(&operand)) {
+        wrap(self, &operand, is_ordering(sign) ? QUERY_AS_ORDERED_NUMBER : QUERY_AS_NUMBER);
+    }
+}
+
+// --- Date functions
+
+// They return NULL for some of the spellings that an index accepts, such as the zone +01.
+static void convert_argument(struct rewriter *self, const struct query_token *name) {
+    if (!query__token_is(name + 1, "(") ||
+        !QUERY_TOKEN_IN(name, "date", "time", "datetime", "julianday", "unixepoch", "strftime")) {
+        return;
+    }
+    const struct query_token *after = skip_parentheses(name + 1);
+    if (query__token_is(after, "AS") && QUERY_TOKEN_IN(after + 1, "(", "NOT", "MATERIALIZED")) {
+        return;  // a table of a WITH
+    }
+    struct operand operand = {.end = name + 1};
+    for (int i = query__token_is(name, "strftime"); i >= 0; i--) {
+        if (!read_operand(self->query, operand.end + 1, &operand) ||
+            !(query__token_is(operand.end, ",") || (i == 0 && query__token_is(operand.end, ")")))) {
+            return;
+        }
+    }
+    if (operand.role != ROLE_TIME_COLUMN && operand.start->kind != QUERY_TOKEN_STRING) {
+        wrap(self, &operand, QUERY_AS_UTC);
+    }
+}
+
+// --- Statements
+
 static const char *edge(const struct query_token *token, bool is_end) {
     const size_t quote = token->kind == QUERY_TOKEN_STRING || token->kind == QUERY_TOKEN_NAME;
     const char *text = (const char *)token->text.data;
@@ -188,23 +313,15 @@ bool query__rewrite(const struct query *query, const char *sql, struct buf *out)
         count++;
     }
     struct marks *marks = mem_alloc_array(count, sizeof(*marks));
-    bool has_changed = false;
+    struct rewriter rewriter = {query, tokens, marks, false};
     for (size_t at = 1; at < count; at++) {
-        struct operand operands[OPERANDS_MAX];
-        const size_t found = precedes_expression(&tokens[at - 1])
-                                 ? read_comparison(query, &tokens[at], operands)
-                                 : 0;
-        const unsigned roles = roles_to_convert(operands, found);
-        for (size_t i = 0; i < found; i++) {
-            if ((roles & 1U << operands[i].role) == 0) { continue; }
-            marks[operands[i].start - tokens].opens++;
-            marks[operands[i].end - 1 - tokens].closes++;
-            has_changed = true;
+        if (precedes_expression(&tokens[at - 1])) {
+            convert_times(&rewriter, &tokens[at]);
+            convert_number(&rewriter, &tokens[at]);
         }
+        convert_argument(&rewriter, &tokens[at]);
         text_add(out, slice_make(sql, (size_t)(edge(&tokens[at], false) - sql)));
-        for (; marks[at].opens > 0; marks[at].opens--) {
-            text_add_string(out, " " QUERY_TIME_FUNCTION "(");
-        }
+        if (marks[at].function != NULL) { text_addf(out, " %s(", marks[at].function); }
         sql = edge(&tokens[at], true);
         const char *start = edge(&tokens[at], false);
         text_add(out, slice_make(start, (size_t)(sql - start)));
@@ -214,5 +331,5 @@ bool query__rewrite(const struct query *query, const char *sql, struct buf *out)
     }
     mem_free(marks);
     mem_free(tokens);
-    return has_changed;
+    return rewriter.has_changed;
 }

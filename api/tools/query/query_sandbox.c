@@ -76,9 +76,7 @@ static int configure(struct query *self) {
         sqlite3_create_collation(db, QUERY_TIME_COLLATION, SQLITE_UTF8, self, query__time_compare);
     failed |= sqlite3_create_function(db, "has", 2, SQLITE_UTF8 | SQLITE_DETERMINISTIC, NULL,
                                       query__value_has, NULL, NULL);
-    failed |=
-        sqlite3_create_function(db, QUERY_TIME_FUNCTION, 1, SQLITE_UTF8 | SQLITE_DETERMINISTIC,
-                                NULL, query__rewrite_time, NULL, NULL);
+    failed |= query__convert_register(self);
     failed |= sqlite3_set_authorizer(db, authorize, NULL);
     (void)sqlite3_limit(db, SQLITE_LIMIT_ATTACHED, 0);
     // Printing a value takes several times its size, outside SQLite's heap.

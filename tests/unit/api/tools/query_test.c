@@ -346,6 +346,67 @@ TEST(test_times_compare_as_instants) {
         "0\n");
 }
 
+// Returns a statement over documents with the given values in their field "v".
+static const char *over(const char *values, const char *condition) {
+    static char sql[512];
+    (void)snprintf(sql, sizeof(sql),
+                   "WITH d AS (SELECT key k, json_object('v', value) j FROM json_each('[%s]')) "
+                   "SELECT group_concat(k, '') FROM (SELECT k, j, j->>'v' AS v FROM d) WHERE %s",
+                   values, condition);
+    return sql;
+}
+
+TEST(test_fields_that_spell_numbers_compare_as_numbers) {
+    static const char *const limit = "limit=1000";
+    static const char *const cases[][2] = {
+        {"j->>'v' > 1000", "134\n"},
+        {"j->>'v' <= :limit", "0\n"},
+        {"1000.5 < j->>'v'", "134\n"},
+        {"v > -5", "0134\n"},
+        {"json_extract(j, '$.v') NOT BETWEEN 10 * 10 AND 5000", "04\n"},
+        {"j->>'v' = 90", "0\n"},
+        {"j->>'v' <> 90", "1234\n"},
+        {"j->>'v' IN (90, 2000)", "03\n"},
+        {"j->>'v' = 9007199254740993", "4\n"},
+        {"j->>'v' = 9007199254740992", "\n"},
+        {"j->>'v' = '90'", "0\n"},
+        {"j->>'v' = 9 || 0", "0\n"},
+        {"coalesce(j->>'v', 0) < 100", "05\n"},
+        {"k = 0 AND strftime('%H', '2027-01-08 08:00') < 9", "0\n"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        fixture.options.parameters = &limit;
+        fixture.options.parameter_count = strstr(cases[i][0], ":limit") != NULL;
+        assert_string_equal(
+            run(over("\"90\",\"4900\",\"\",2000,\"9007199254740993\",null", cases[i][0])),
+            cases[i][1]);
+    }
+    assert_string_equal(run(over("\"n/a\",5", "j->>'v' = 5")), "1\n");
+    assert_refused(over("\"1,234\"", "j->>'v' > 5"), "'1,234' with a number");
+}
+
+TEST(test_fields_are_ordered_as_times_or_refused) {
+    assert_string_equal(run(over("\"\",\"2027-01-07/1\",\"2027-01-09\"", "v < '2027-01-08'")),
+                        "1\n");
+    assert_string_equal(run("SELECT json_array(strftime('%Y-%m-%dT%H:%M:%SZ'))->>0 = "
+                            "CURRENT_TIMESTAMP"),
+                        "1\n");
+    assert_string_equal(run(over("5,\"2027-01-08\"", "j->>'v' = '2027-01-08'")), "1\n");
+    assert_refused(over("1799000000", "j->>'v' > datetime('now')"), "'1799000000' with a time");
+    assert_refused(over("\"8.1.2027\"", "j->>'v' > '2027-01-01'"), "'8.1.2027' with a time");
+}
+
+TEST(test_date_functions_read_every_spelling_that_an_index_accepts) {
+    static const char times[] = "\"2027-01-08 00:30:00+01\",\"2027-01-08T00:30:00+0100\","
+                                "\"2027-01-07t23:30:00z\",\"2027-01-08\"";
+    assert_string_equal(run(over(times, "date(j->>'v') = '2027-01-07'")), "012\n");
+    assert_string_equal(run(over(times, "strftime('%H', v, '+1 hour') = '00'")), "012\n");
+    assert_string_equal(run(over(times, "julianday(v) IS NOT NULL")), "0123\n");
+    assert_string_equal(
+        run("WITH date(d) AS (VALUES (86400)) SELECT date(d, 'unixepoch') FROM date"),
+        "1970-01-02\n");
+}
+
 TEST(test_every_stored_time_reads_back_from_its_text) {
     static const char *const times[] = {"0001-01-01T00:00:00+23:59", "1969-12-31T23:59:59.999999Z",
                                         "2024-02-29T12:00:00.001Z", "9999-12-31T23:59:59-23:59"};
