@@ -12,6 +12,7 @@ lightcone_cc_library(
         "//api/toolkit/formats",
         "//dataplane/base",
         "//dataplane/codec:json",
+        "//dataplane/codec:tuple",
         "//deploy/bazel/sys:m",
         "//deploy/bazel/sys:pthread",
         "//deploy/bazel/sys:sqlite",

@@ -61,16 +61,18 @@ static int on_close(sqlite3_vtab_cursor *cursor) {
 // --- Searches
 
 // Applies the column's affinity, as SQLite's own comparison will. The caller frees `*copy`.
-static enum status take_value(const struct query_cursor *self, uint32_t position,
-                              sqlite3_value *argument, sqlite3_value **copy,
-                              struct query_value *out) {
+static enum status take_value(struct query_cursor *self, uint32_t position, sqlite3_value *argument,
+                              sqlite3_value **copy, struct query_value *out) {
     struct query *query = self->table->query;
     const struct query_term *term = &self->plan->terms[position];
     const struct query_column *column = &self->table->columns[term->column];
     *out = query__value_of_sql(argument);
-    if (term->column == QUERY_COLUMN_KEY || column->is_array || out->kind == QUERY_NULL) {
-        return STATUS_OK;
+    if (term->column == QUERY_COLUMN_KEY) {
+        const enum status st = query__fetch_check_uuids(self->table, out->bytes);
+        self->probes.has_uuid_keys = self->table->has_uuid_keys;
+        return st;
     }
+    if (column->is_array || out->kind == QUERY_NULL) { return STATUS_OK; }
     if (column->type == COLLECTION_TYPE_STRING) {
         // The number may equal several strings, whose entries are not in one order.
         const bool is_number = out->kind == QUERY_INTEGER || out->kind == QUERY_REAL;

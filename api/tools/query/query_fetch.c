@@ -6,6 +6,7 @@
 #include "api/tools/query/query_internal.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/tables.h"
+#include "dataplane/codec/tuple.h"
 
 #include <string.h>
 
@@ -281,6 +282,34 @@ static void fill_batch(struct batch *self, const struct query_cursor *cursor,
     table->ahead = (struct query_usage){.read = self->probe_count - 1};
 }
 
+// Most collections store UUIDs as strings. Asking once spares them a second key in each lookup.
+enum status query__fetch_check_uuids(struct query_table *table, struct slice text) {
+    if (table->has_checked_uuids) { return STATUS_OK; }
+    struct buf first;
+    buf_init(&first, TEXT_BUF_MAX);
+    enum status st = STATUS_OK;
+    if (query__value_parse_uuid(text, &first)) {
+        memset(first.data + first.size - TUPLE_UUID_SIZE, 0, TUPLE_UUID_SIZE);
+        struct batch *batch = mem_alloc(sizeof(*batch));
+        batch->table = table;
+        struct query_read *read = &batch->reads[batch->read_count++];
+        // UUIDs sort after all other types.
+        read->find =
+            (struct lc_doc_find){.collection = table->name,
+                                 .lower.key = lc_doc_key_tuple(buf_slice(&first)),
+                                 .limit = 1,
+                                 .snapshot = {LC_AT, .at = table->query->report->snapshot}};
+        st = send_batch(batch);
+        table->has_checked_uuids = true;
+        table->has_uuid_keys =
+            st == STATUS_OK && (read->page->count > 0 || read->page->resume.size > 0);
+        query_page_release(read->page);
+        mem_free(batch);
+    }
+    buf_deinit(&first);
+    return st;
+}
+
 enum status query__fetch(struct query_cursor *cursor, const struct query_value *values) {
     struct query_table *table = cursor->table;
     buf_reset(&cursor->scratch);
@@ -297,6 +326,7 @@ enum status query__fetch(struct query_cursor *cursor, const struct query_value *
     struct batch *batch = mem_alloc(sizeof(*batch));
     struct query_probes guesses;
     query__probes_init(&guesses);
+    guesses.has_uuid_keys = table->has_uuid_keys;
     batch->table = table;
     fill_batch(batch, cursor, values, &guesses);
     const enum status st = send_batch(batch);

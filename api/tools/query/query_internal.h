@@ -148,6 +148,7 @@ struct query_table {
     struct query_usage ahead;      // the last round's probes
     struct query_usage neighbors;  // all documents that were read because they are near a key
     uint64_t neighbors_size, lone_gets;
+    bool has_checked_uuids, has_uuid_keys;
 };
 
 // Takes the definitions.
@@ -165,6 +166,8 @@ enum query_shape query__table_shape(const char *declared_type);
 
 struct query_value query__value_of_sql(sqlite3_value *value);
 struct query_value query__value_of_key(struct lc_doc_key key, struct buf *scratch);
+// Whether query__value_of_key shows a UUID as this text. If so, `out_packed` becomes that key.
+bool query__value_parse_uuid(struct slice text, struct buf *out_packed);
 // As `->>` converts a valid JSON value.
 struct query_value query__value_of_json(struct slice json, struct buf *scratch);
 // Likewise, but a value that fits the type is converted as its index does.
@@ -215,6 +218,7 @@ struct query_probes {
     struct slice *items;  // after query__probes_finish
     size_t count;
     struct buf scratch;
+    bool has_uuid_keys;  // text may also stand for a key of the type UUID
 };
 
 void query__probes_init(struct query_probes *self);
@@ -254,6 +258,8 @@ extern const sqlite3_module query__module;
 
 // --- query_fetch.c: pages, from the cache or the source
 
+// Sets the table's has_uuid_keys, if this text is the first UUID that is compared with its keys.
+NODISCARD enum status query__fetch_check_uuids(struct query_table *table, struct slice text);
 // Moves the cursor to the next page of its probe. `values` are those of the search while SQLite
 // still holds them, or else NULL.
 NODISCARD enum status query__fetch(struct query_cursor *cursor, const struct query_value *values);

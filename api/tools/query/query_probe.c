@@ -223,6 +223,9 @@ static uint32_t add_keys(struct query_probes *self, const struct query_value *va
     if (value->kind == QUERY_TEXT && utf8_is_valid(value->bytes)) {
         add_key(self, lc_doc_key_text(value->bytes));
         add_tuple_key(self, value->bytes);
+        if (self->has_uuid_keys && query__value_parse_uuid(value->bytes, &self->scratch)) {
+            add_key(self, lc_doc_key_tuple(buf_slice(&self->scratch)));
+        }
     } else if (value->kind == QUERY_INTEGER || value->kind == QUERY_REAL) {
         const long double number = query__value_number(value);
         if (number == floorl(number) && number >= (long double)INT64_MIN &&

@@ -7,6 +7,11 @@
 
 #include <string.h>
 
+// The notation of tuples has this before and after the digits of a lone UUID.
+#define UUID_OPEN  SLICE_LITERAL("[{\"uuid\":\"")
+#define UUID_CLOSE SLICE_LITERAL("\"}]")
+enum { UUID_TEXT_SIZE = 36 };
+
 static struct query_value of_integer(int64_t integer) {
     return (struct query_value){QUERY_INTEGER, .integer = integer};
 }
@@ -32,9 +37,32 @@ struct query_value query__value_of_key(struct lc_doc_key key, struct buf *scratc
     if (key.form == LC_DOC_KEY_INTEGER) { return of_integer(key.integer); }
     if (key.form == LC_DOC_KEY_TEXT) { return of_text(key.bytes); }
     buf_reset(scratch);
-    return tuple_text_format(key.bytes, scratch)
-               ? of_text(buf_slice(scratch))
-               : (struct query_value){QUERY_BLOB, .bytes = key.bytes};
+    if (!tuple_text_format(key.bytes, scratch)) {
+        return (struct query_value){QUERY_BLOB, .bytes = key.bytes};
+    }
+    // Documents refer to a UUID by its usual text, so a join needs that.
+    const struct slice text = buf_slice(scratch);
+    const bool is_uuid = text.size == UUID_OPEN.size + UUID_TEXT_SIZE + UUID_CLOSE.size &&
+                         slice_has_prefix(text, UUID_OPEN);
+    return of_text(is_uuid ? slice_make(text.data + UUID_OPEN.size, UUID_TEXT_SIZE) : text);
+}
+
+bool query__value_parse_uuid(struct slice text, struct buf *out_packed) {
+    if (text.size != UUID_TEXT_SIZE) { return false; }
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] == '\0' || strchr("0123456789abcdef-", text.data[i]) == NULL) {
+            return false;
+        }
+    }
+    struct buf tuple;
+    buf_init(&tuple, TEXT_BUF_MAX);
+    text_add(&tuple, UUID_OPEN);
+    text_add(&tuple, text);
+    text_add(&tuple, UUID_CLOSE);
+    buf_reset(out_packed);
+    const enum status st = tuple_text_parse(buf_slice(&tuple), out_packed, NULL, &(struct err){0});
+    buf_deinit(&tuple);
+    return st == STATUS_OK;
 }
 
 struct query_value query__value_of_json(struct slice json, struct buf *scratch) {

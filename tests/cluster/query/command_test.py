@@ -12,6 +12,7 @@ import signal
 import subprocess
 import threading
 import unittest
+import uuid
 
 from cluster import ROOT
 from query_case import QueryCase, put
@@ -46,6 +47,18 @@ class CommandTest(QueryCase):
         indexed, scanned = (self.query(sql.format(sign), "--param", "who=7") for sign in ("", "+"))
         self.assertEqual((indexed.rows, indexed.documents), ([["in0"], ["in1"], ["in2"]], 3))
         self.assertEqual((scanned.rows, scanned.documents), (indexed.rows, 6))
+
+    def test_uuid_keys_match_their_text(self):
+        ids = [uuid.UUID(int=n * 0xabcdef0123456789abcdef012345) for n in range(60)]
+        self.fill("typed", {(it,): {"n": n} for n, it in enumerate(ids)})
+        self.fill("plain", {str(it): {"n": n} for n, it in enumerate(ids)})
+        self.fill("orders", {n: {"customer": str(it)} for n, it in enumerate(ids)})
+        for name in ("typed", "plain"):
+            found = self.query(f"SELECT key, doc->>'n' FROM {name} WHERE key IN ('a', '{ids[0]}', '{ids[7]}') ORDER BY 2")
+            self.assertEqual((found.rows, found.documents), ([[str(ids[0]), 0], [str(ids[7]), 7]], 2))
+            joined = self.query(f"SELECT count(*), sum(c.doc->>'n' = o.key) FROM orders o CROSS JOIN {name} c ON c.key = o.doc->>'customer'")
+            self.assertEqual(joined.rows, [[60, 60]])
+            self.assertLess(joined.round_trips, 15)
 
     def test_formats_and_standard_input(self):
         self.index("t", "n", {"n": "int64"})
