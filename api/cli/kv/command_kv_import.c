@@ -12,6 +12,7 @@
 #include "api/toolkit/bulk/expiry.h"
 #include "api/toolkit/bulk/held_indexes.h"
 #include "api/toolkit/formats/rows_file.h"
+#include "api/toolkit/session/key_types.h"
 #include "api/toolkit/session/lifetime.h"
 #include "api/toolkit/session/range.h"
 #include "dataplane/base/checksum.h"
@@ -423,6 +424,13 @@ static enum cli_exit open_collection(struct cli *cli, struct import *self) {
         }
     }
     self->file.rows.options.collection = &self->collection;
+    const struct key_types types = {cli->session->client, .collection = &collection};
+    if (key_types_has(&types, LC_DOC_KEY_TEXT, &self->collection.has_text_keys, &err) !=
+            STATUS_OK ||
+        key_types_has(&types, LC_DOC_KEY_INTEGER, &self->collection.has_integer_keys, &err) !=
+            STATUS_OK) {
+        return cli_fail_err(cli, &err, "nothing was imported");
+    }
     return CLI_OK;
 }
 

@@ -46,6 +46,7 @@ struct rows_collection {
     struct slice prefix;  // of its documents' keys
     const struct rows_field *fields;
     size_t field_count;
+    bool has_text_keys, has_integer_keys;  // before the import
 };
 
 // What is left zero is found in the file.

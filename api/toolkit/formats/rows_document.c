@@ -148,16 +148,22 @@ void rows__write_document(struct buf *out, const struct rows_row *row) {
 
 // --- CSV and TSV
 
-// A column has one type, so the first row decides it.
+// A column has one type. That of the collection's keys comes first, because 7 beside "7" would be a
+// second document. Otherwise the first row decides.
 enum status rows__take_document_key(struct rows *self, struct slice cell, uint64_t line,
                                     struct err *err) {
     const bool is_integer = document_key_is_integer(cell);
-    if (self->count == 0) { self->is_string[0] = !is_integer; }
+    const struct rows_collection *collection = self->options.collection;
+    const bool is_known = collection->has_text_keys != collection->has_integer_keys;
+    if (self->count == 0) {
+        self->is_string[0] = is_known ? collection->has_text_keys : !is_integer;
+    }
     if (!self->is_string[0] && !is_integer) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "the key \"%.*s\" is not a plain integer, unlike the first row's; to import "
+                       "the key \"%.*s\" is not a plain integer, unlike %s; to import "
                        "all keys as strings, use --key '{COLUMN}'",
-                       rows__shown(cell), (const char *)cell.data);
+                       rows__shown(cell), (const char *)cell.data,
+                       is_known ? "the collection's keys" : "the first row's");
     }
     warnings_check_key(&self->warnings, line, cell);
     return self->is_string[0] ? document_key_of_string(cell, &self->key, err)

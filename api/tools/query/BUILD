@@ -10,6 +10,7 @@ lightcone_cc_library(
         "//api/client",
         "//api/toolkit/base",
         "//api/toolkit/formats",
+        "//api/toolkit/session",
         "//dataplane/base",
         "//dataplane/codec:json",
         "//dataplane/codec:tuple",

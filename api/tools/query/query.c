@@ -113,18 +113,20 @@ bool query__continues(void *query) {
 
 static enum status add_table(struct query *self, const char *name, uint64_t at) {
     const struct query_source *source = &self->options->source;
-    struct lc_indexes indexes = {0};
+    struct query_description found = {0};
     struct err err = {0};
-    const enum status st = source->describe(source->ctx, name, at, &indexes, &err);
+    const enum status st = source->describe(source->ctx, name, at, &found, &err);
     if (st != STATUS_OK) {
         const char *hint = at != 0 ? "check the name, and whether the collection existed at --at"
                                    : "the names of collections are case-sensitive";
         return query__fail(self, st, st == STATUS_NOT_FOUND ? hint : NULL, "%s",
                            err.message[0] != '\0' ? err.message : status_text(st));
     }
-    struct query_table *table = query__table_create(self, name, indexes);
+    struct query_table *table = query__table_create(self, name, found.indexes);
+    // A stored UNION takes the affinity of its first part, which would turn another's '007' into 7.
+    table->has_numeric_keys = found.lacks_text_keys && !self->has_nested_compound;
     LL_PREPEND(self->tables, table);
-    self->report->snapshot = max_u64(self->report->snapshot, indexes.snapshot);
+    self->report->snapshot = max_u64(self->report->snapshot, found.indexes.snapshot);
     const int code = sqlite3_create_module(self->db, table->name, &query__module, table);
     return code == SQLITE_OK ? STATUS_OK : fail_sqlite(self, code);
 }
@@ -334,6 +336,7 @@ static void run(struct query *self, const struct query_token *tokens) {
     const char *start = find_query(self, tokens, &explains);
     if (start == NULL || query__sandbox_open(self) != STATUS_OK) { return; }
     self->has_collated_in = query__has_collated_in(tokens);
+    self->has_nested_compound = query__has_nested_compound(tokens);
     struct buf sql;
     buf_init(&sql, TEXT_BUF_MAX);
     text_add_string(&sql, explains ? "EXPLAIN QUERY PLAN " : "");

@@ -70,10 +70,10 @@ static enum status take_value(struct query_cursor *self, uint32_t position, sqli
     if (term->column == QUERY_COLUMN_KEY) {
         const enum status st = query__fetch_check_uuids(self->table, out->bytes);
         self->probes.has_uuid_keys = self->table->has_uuid_keys;
-        return st;
-    }
-    if (column->is_array || out->kind == QUERY_NULL) { return STATUS_OK; }
-    if (column->type == COLLECTION_TYPE_STRING) {
+        if (st != STATUS_OK || !self->table->has_numeric_keys) { return st; }
+    } else if (column->is_array || out->kind == QUERY_NULL) {
+        return STATUS_OK;
+    } else if (column->type == COLLECTION_TYPE_STRING) {
         // The number may equal several strings, whose entries are not in one order.
         const bool is_number = out->kind == QUERY_INTEGER || out->kind == QUERY_REAL;
         return is_number && self->plan->is_ordered && position < self->plan->equal_count

@@ -27,6 +27,7 @@ struct query {
     uint64_t deadline_ns;         // 0 = none
     uint64_t flushed_ns;
     bool has_collated_in;
+    bool has_nested_compound;
     size_t cache_size;               // in bytes
     struct query_cursor *last_read;  // the cursor that SQLite took a column from last
 };
@@ -69,6 +70,8 @@ bool query__token_in(const struct query_token *token, const char *const *words);
 #define QUERY_TOKEN_IN(token, ...) query__token_in(token, (const char *const[]){__VA_ARGS__, NULL})
 // Whether the right side of an IN has a COLLATE clause.
 bool query__has_collated_in(const struct query_token *tokens);
+// Whether a subquery or a WITH has a UNION, EXCEPT or INTERSECT.
+bool query__has_nested_compound(const struct query_token *tokens);
 // Returns the shape of a computed result column, from the expression behind its name.
 enum query_shape query__shape_of(const struct query_token *tokens, const char *name);
 
@@ -133,6 +136,7 @@ struct query_table {
     struct query_table *next;
     char *name;
     struct lc_indexes definitions;
+    bool has_numeric_keys;  // none is a string, so the column has numeric affinity
     struct query_column *columns;
     int column_count;
     struct query_index *indexes;

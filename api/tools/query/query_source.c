@@ -2,6 +2,7 @@
 #include "api/tools/query/query_source.h"
 
 #include "api/toolkit/base/suggest.h"
+#include "api/toolkit/session/key_types.h"
 #include "dataplane/base/mem.h"
 
 #include <sqlite3.h>
@@ -87,19 +88,26 @@ static enum status refuse_unknown(const struct query_cluster *self, const char *
                    collection, suggest.text);
 }
 
-static enum status describe(void *ctx, const char *collection, uint64_t at, struct lc_indexes *out,
-                            struct err *err) {
+static enum status describe(void *ctx, const char *collection, uint64_t at,
+                            struct query_description *out, struct err *err) {
     const struct query_cluster *self = ctx;
     const struct lc_collection named = {self->keyspace, collection, self->timeout_ms};
-    const struct lc_snapshot snapshot = {at != 0 ? LC_AT : LC_STRONG, .at = at};
-    enum status st = lc_index_list(self->client, &named, &snapshot, out, err);
-    if (st != STATUS_OK || out->count > 0) { return st; }
-    const struct lc_doc_find first = {self->keyspace, collection, .limit = 1,
-                                      .snapshot = {LC_AT, .at = out->snapshot}};
-    uint64_t count = 0;
-    st = lc_doc_count(self->client, &first, self->timeout_ms, &count, err);
-    if (st == STATUS_OK && count == 0) { st = refuse_unknown(self, collection, err); }
-    if (st != STATUS_OK) { lc_indexes_free(out); }
+    struct lc_snapshot snapshot = {at != 0 ? LC_AT : LC_STRONG, .at = at};
+    enum status st = lc_index_list(self->client, &named, &snapshot, &out->indexes, err);
+    if (st != STATUS_OK) { return st; }
+    snapshot = (struct lc_snapshot){LC_AT, .at = out->indexes.snapshot};
+    bool has_text_keys = false;
+    st = key_types_has(&(struct key_types){self->client, &named, snapshot}, LC_DOC_KEY_TEXT,
+                       &has_text_keys, err);
+    out->lacks_text_keys = !has_text_keys;
+    if (st == STATUS_OK && out->indexes.count == 0 && !has_text_keys) {
+        const struct lc_doc_find first = {self->keyspace, collection, .limit = 1,
+                                          .snapshot = snapshot};
+        uint64_t count = 0;
+        st = lc_doc_count(self->client, &first, self->timeout_ms, &count, err);
+        if (st == STATUS_OK && count == 0) { st = refuse_unknown(self, collection, err); }
+    }
+    if (st != STATUS_OK) { lc_indexes_free(&out->indexes); }
     return st;
 }
 

@@ -43,12 +43,17 @@ struct query_round {
     void *ctx;
 };
 
+struct query_description {
+    struct lc_indexes indexes;
+    bool lacks_text_keys;
+};
+
 struct query_source {
     void *ctx;
     // Lists the indexes at a timestamp, or for 0 at a snapshot that includes all acknowledged
     // writes to the collection. NOT_FOUND if the collection has neither an index nor a document.
-    enum status (*describe)(void *ctx, const char *collection, uint64_t at, struct lc_indexes *out,
-                            struct err *err);
+    enum status (*describe)(void *ctx, const char *collection, uint64_t at,
+                            struct query_description *out, struct err *err);
     // Leaves no pages after a failure. RESOURCE_EXHAUSTED if a response is too large. At the memory
     // limit, it succeeds without the first page.
     enum status (*read)(void *ctx, const struct query_round *round, struct err *err);

@@ -98,6 +98,13 @@ bool query__has_collated_in(const struct query_token *tokens) {
     return false;
 }
 
+bool query__has_nested_compound(const struct query_token *tokens) {
+    for (const struct query_token *it = tokens + 1; it->kind != QUERY_TOKEN_END; it++) {
+        if (it->depth > 0 && QUERY_TOKEN_IN(it, "UNION", "EXCEPT", "INTERSECT")) { return true; }
+    }
+    return false;
+}
+
 // --- Shapes
 
 static bool is_name(const struct query_token *token) {

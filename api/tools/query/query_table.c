@@ -6,7 +6,7 @@
 #include <string.h>
 
 // A declared type gives its column an affinity, so that `customer = '7'` finds the integer 7. Keys
-// have none, because a collection may mix strings and integers.
+// have none if any of them is a string.
 static const char *const declared_types[COLLECTION_TYPE_COUNT] = {
     [COLLECTION_TYPE_STRING] = "TEXT",     [COLLECTION_TYPE_INTEGER] = "INTEGER",
     [COLLECTION_TYPE_INT64] = "INTEGER",   [COLLECTION_TYPE_NUMBER] = "REAL",
@@ -14,6 +14,7 @@ static const char *const declared_types[COLLECTION_TYPE_COUNT] = {
 };
 static const char JSON_TYPE[] = "JSON_TEXT";
 static const char KEY_TYPE[] = "KEY_BLOB";
+static const char NUMERIC_KEY_TYPE[] = "KEY_INTEGER";
 
 static bool is_numeric(enum collection_type type) {
     return type == COLLECTION_TYPE_INTEGER || type == COLLECTION_TYPE_INT64 ||
@@ -150,7 +151,8 @@ static void add_quoted(struct buf *out, const char *name) {
 
 void query__table_declare(const struct query_table *self, struct buf *out) {
     text_addf(out, "CREATE TABLE x(\"%s\" HIDDEN PRIMARY KEY, key %s, doc %s",
-              self->columns[QUERY_COLUMN_ID].name, KEY_TYPE, JSON_TYPE);
+              self->columns[QUERY_COLUMN_ID].name,
+              self->has_numeric_keys ? NUMERIC_KEY_TYPE : KEY_TYPE, JSON_TYPE);
     for (int i = QUERY_COLUMN_FIELDS; i < self->column_count; i++) {
         const struct query_column *column = &self->columns[i];
         text_add_string(out, ", ");
@@ -174,7 +176,9 @@ void query__table_add_name(const struct query_table *self, int column, struct bu
 
 enum query_shape query__table_shape(const char *declared_type) {
     if (strcmp(declared_type, JSON_TYPE) == 0) { return QUERY_SHAPE_JSON; }
-    if (strcmp(declared_type, KEY_TYPE) == 0) { return QUERY_SHAPE_KEY; }
+    if (strcmp(declared_type, KEY_TYPE) == 0 || strcmp(declared_type, NUMERIC_KEY_TYPE) == 0) {
+        return QUERY_SHAPE_KEY;
+    }
     return strcmp(declared_type, declared_types[COLLECTION_TYPE_BOOLEAN]) == 0 ? QUERY_SHAPE_BOOLEAN
                                                                                : QUERY_SHAPE_PLAIN;
 }

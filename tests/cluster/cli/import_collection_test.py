@@ -60,6 +60,15 @@ class DocumentsTest(CollectionCase):
                 self.assertEqual(self.documents(), documents)
                 self.assertEqual(self.sh("lightcone kv export $KS --collection users"), exported)
 
+    def test_a_second_csv_file_keeps_the_type_of_the_keys(self):
+        self.sh(IMPORT, b"id,n\nA1,a\n7,b\n")
+        self.sh(IMPORT + "--replace", b"id,n\n7,c\n")
+        self.assertEqual(self.documents(), {("A1",): {"n": "a"}, ("7",): {"n": "c"}})
+        self.renew()
+        self.sh(IMPORT, b"id,n\n7,a\n")
+        self.sh(IMPORT + "--replace", b"id,n\n7.0,b\n", code=1, says="unlike the collection's keys")
+        self.assertEqual(self.documents(), {(7,): {"n": "a"}})
+
     def test_keys_come_from_a_field_or_a_template(self):
         for options, text, expected in [
                 ("", b'{\n "id": "7"\n}', {("7",): {"id": "7"}}),

@@ -60,6 +60,17 @@ class CommandTest(QueryCase):
             self.assertEqual(joined.rows, [[60, 60]])
             self.assertLess(joined.round_trips, 15)
 
+    def test_imported_text_joins_integer_keys(self):
+        self.sh("lightcone kv import $KS - --collection customers", b"id,name\n" + b"".join(b"%d,c%d\n" % (n, n) for n in range(300)))
+        self.sh("lightcone kv import $KS - --collection payments", b"id,customer,cents\n" + b"".join(b"p%d,%d,%d\n" % (n, n, n) for n in range(300)))
+        for tables in ("payments p CROSS JOIN customers c", "customers c CROSS JOIN payments p"):
+            found = self.query(f"SELECT count(*), sum(c.key) FROM {tables} ON c.key = p.doc->>'customer' WHERE p.doc->>'cents' < 100")
+            self.assertEqual(found.rows, [[100, 4950]])
+            self.assertLess(found.round_trips, 25)
+        self.assertEqual(self.query("SELECT key FROM customers WHERE key IN ('7', 7, 'x')").rows, [[7]])
+        both = "WITH a AS MATERIALIZED (SELECT key FROM customers WHERE key = 1 UNION ALL SELECT '007') SELECT key FROM a"
+        self.assertEqual(self.query(both).rows, [[1], ["007"]])
+
     def test_formats_and_standard_input(self):
         self.index("t", "n", {"n": "int64"})
         documents = {1: {"n": 2**63 - 1, "text": 'a,"b"\n\x1b', "huge": 10**30}, "1": {"text": "=1+1"}, ("eu", 1): {"text": "[]"}}

@@ -151,13 +151,15 @@ class Generator:
 
 
 class DifferentialTest(QueryCase):
-    def load(self, generator, reference, name):
+    def load(self, generator, reference, name, keys):
         self.index(name, "unique", {column: FIELDS[column][0] for column in UNIQUE}, unique=True)
         for number, columns in enumerate(INDEXES):
             self.index(name, f"index{number}", {column.strip('"'): FIELDS[column][0] for column in columns})
-        reference.execute(f"CREATE TABLE {name} (key, doc TEXT, {', '.join(f'{column} {kind}' for column, (_, kind, _) in FIELDS.items())})")
+        affinity = "" if keys is KEYS else "INTEGER"
+        fields = ", ".join(f"{column} {kind}" for column, (_, kind, _) in FIELDS.items())
+        reference.execute(f"CREATE TABLE {name} (key {affinity}, doc TEXT, {fields})")
         documents, taken = {}, set()
-        for number, key in enumerate(dict.fromkeys(generator.dice.sample(KEYS, 130))):
+        for number, key in enumerate(dict.fromkeys(generator.dice.sample(keys, min(len(keys), 130)))):
             document, row = generator.document(taken)
             documents[key] = document | {"id": number}
             reference.execute(f"INSERT INTO {name} VALUES (?, ?{', ?' * len(row)})", [key_text(key), json.dumps(documents[key]), *row])
@@ -165,14 +167,20 @@ class DifferentialTest(QueryCase):
         return len(documents)
 
     def test_random_queries_agree_with_plain_sqlite(self):
-        seed, count = os.environ.get("LIGHTCONE_SEED", "1"), int(os.environ.get("LIGHTCONE_QUERIES", 600))
+        self.compare(KEYS, 600)
+
+    def test_integer_keys_agree_with_an_integer_column(self):
+        self.compare([key for key in KEYS if isinstance(key, int)], 200)
+
+    def compare(self, y_keys, default_count):
+        seed, count = os.environ.get("LIGHTCONE_SEED", "1"), int(os.environ.get("LIGHTCONE_QUERIES", default_count))
         generator = Generator(random.Random(seed))
         reference = sqlite3.connect(":memory:")
         self.addCleanup(reference.close)
         reference.execute("PRAGMA automatic_index = OFF")
         reference.create_function("has", 2, has)
-        size = self.load(generator, reference, "x")
-        self.load(generator, reference, "y")
+        size = self.load(generator, reference, "x", KEYS)
+        self.load(generator, reference, "y", y_keys)
         narrowed = 0
         for _ in range(count):
             text, is_ordered = generator.statement()

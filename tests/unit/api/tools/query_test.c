@@ -46,13 +46,13 @@ static struct {
     enum query_format format;
 } fixture;
 
-static enum status describe(void *ctx, const char *collection, uint64_t at, struct lc_indexes *out,
-                            struct err *err) {
+static enum status describe(void *ctx, const char *collection, uint64_t at,
+                            struct query_description *out, struct err *err) {
     (void)ctx;
     const bool is_t = strcmp(collection, "t") == 0;
     if (!is_t && strcmp(collection, "n") != 0) { return err_set(err, STATUS_NOT_FOUND, "unknown"); }
-    *out = (struct lc_indexes){indexes, is_t ? sizeof(indexes) / sizeof(indexes[0]) : 0,
-                               .snapshot = at != 0 ? at : ++fixture.clock};
+    out->indexes = (struct lc_indexes){indexes, is_t ? sizeof(indexes) / sizeof(indexes[0]) : 0,
+                                       .snapshot = at != 0 ? at : ++fixture.clock};
     return STATUS_OK;
 }
 
