@@ -83,7 +83,7 @@ static void create_index(const char *type, bool unique) {
 static void fill(uint32_t count, const char *value) {
     enum { STEP = 100 };
     for (uint32_t first = 0; first < count; first += STEP) {
-        char texts[STEP][96];
+        char texts[STEP][256];
         struct lc_doc_mutation puts[STEP];
         for (uint32_t i = 0; i < STEP; i++) {
             (void)(value != NULL ? snprintf(texts[i], sizeof(texts[i]), "{\"n\":%s}", value)
@@ -301,7 +301,10 @@ TEST(test_a_write_that_changes_nothing_is_still_the_home) {
 
 TEST(test_clearing_a_prefix_makes_room_for_the_entries) {
     create_index("integer[]", false);
-    fill(600, "[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20]");
+    // Up to 40,000 keys, the node would delete the entries in further commits.
+    fill(600, "[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,"
+              "29,30,31,32,33,34,35,36,37,38,39,40,41,42,43,44,45,46,47,48,49,50,51,52,53,54,"
+              "55,56,57,58,59,60,61,62,63,64,65,66,67,68,69,70]");
     struct lc_tuple prefix = {0};
     lc_tuple_add_string(&prefix, slice_from_string(collection.name));
     for (uint64_t round = 0, deleted = 0; round < 2; round++) {
