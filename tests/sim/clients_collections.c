@@ -158,7 +158,8 @@ static bool is_unexpected(const struct sim_collection_client *self,
                           const struct router_result *result) {
     if (is_refusal_of_document(result)) { return self->task >= SIM_TASK_OLD_WRITE; }
     return result->status == STATUS_INVALID_ARGUMENT || result->status == STATUS_CORRUPT ||
-           (result->reason != NULL && strcmp(result->reason, "INDEXED_COLLECTION") == 0);
+           (result->reason != NULL && strcmp(result->reason, "INDEXED_COLLECTION") == 0 &&
+            self->task != SIM_TASK_DELETE_PART);
 }
 
 static void told(struct sim_actor *actor, const struct router_result *result) {
@@ -207,10 +208,9 @@ static void acknowledge(struct sim_collection_client *self, struct hlc_ts at) {
     self->has_succeeded = true;
     if (at.v > load->newest) { load->newest = at.v; }
     for (uint32_t number = 1; number <= MODEL_DOCUMENTS; number++) {
-        bool is_written = false;
+        bool is_written = op->deletes_all;
         for (uint32_t i = 0; i < op->write_count; i++) {
-            const struct model_write *write = &op->writes[i];
-            is_written |= write->number == number && write->action != MODEL_DELETE_IF_FOUND;
+            is_written |= op->writes[i].number == number;
         }
         if (is_written && at.v > load->acknowledged[number]) { load->acknowledged[number] = at.v; }
     }
@@ -252,7 +252,12 @@ static bool take_outcome(struct sim_collection_client *self,
         acknowledge(self, outcome.timestamp);
         return take_documents(self, result);
     }
-    if (result->rejection == NULL) { return false; }
+    if (self->task == SIM_TASK_OLD_WRITE && is_first) {
+        sim_collection_op(self)->end = MODEL_FAILED;
+    }
+    if (result->rejection == NULL) {
+        return self->task == SIM_TASK_OLD_WRITE && op->end == MODEL_FAILED;
+    }
     if (is_first) { sim_collection_reject(self, result->rejection->reason, result->position); }
     return op->end == MODEL_REJECTED && op->position == result->position &&
            strcmp(op->reason, result->rejection->reason) == 0;
@@ -278,7 +283,8 @@ void sim_collection_settle(struct sim_collection_client *self,
                  self->op, status_name(st));
     }
     const uint64_t percent = op->end == MODEL_UNKNOWN ? 80 : 15;
-    if (prng_chance(&self->actor.prng, percent, 100)) { self->next = repeat; }
+    const bool has_id = self->is_raw || !self->call.writes.is_only_copy;
+    if (has_id && prng_chance(&self->actor.prng, percent, 100)) { self->next = repeat; }
 }
 
 // --- Tasks
@@ -332,7 +338,7 @@ static void draw_op(struct sim_collection_client *self) {
     struct model_op op = {.deletes_all = self->task == SIM_TASK_DELETE_ALL, .end = MODEL_FAILED};
     if (self->task == SIM_TASK_TRANSACTION) {
         draw_transaction(self, &op);
-    } else if (!op.deletes_all) {
+    } else if (!op.deletes_all && self->task != SIM_TASK_DELETE_PART) {
         const bool is_single = self->task == SIM_TASK_OLD_WRITE || prng_chance(prng, 3, 4);
         const bool is_raw = self->task != SIM_TASK_WRITE;
         op.write_count = is_single ? 1 : (uint32_t)prng_between(prng, 2, MODEL_WRITES_MAX);
@@ -354,13 +360,14 @@ static enum sim_task draw_task(struct sim_collection_client *self, bool is_guard
         SIM_TASK_CREATE,     SIM_TASK_CREATE,     SIM_TASK_CREATE,   SIM_TASK_CREATE,
         SIM_TASK_DROP,       SIM_TASK_DROP,       SIM_TASK_VERIFY,   SIM_TASK_DELETE_ALL};
     static const enum sim_task uses[] = {
-        SIM_TASK_OLD_WRITE, SIM_TASK_RAW_WRITE, SIM_TASK_RAW_WRITE, SIM_TASK_WRITE,
-        SIM_TASK_WRITE,     SIM_TASK_WRITE,     SIM_TASK_WRITE,     SIM_TASK_WRITE,
-        SIM_TASK_FIND,      SIM_TASK_FIND,      SIM_TASK_FIND,      SIM_TASK_TRANSACTION};
+        SIM_TASK_OLD_WRITE,   SIM_TASK_RAW_WRITE, SIM_TASK_RAW_WRITE,  SIM_TASK_WRITE,
+        SIM_TASK_WRITE,       SIM_TASK_WRITE,     SIM_TASK_WRITE,      SIM_TASK_WRITE,
+        SIM_TASK_FIND,        SIM_TASK_FIND,      SIM_TASK_FIND,       SIM_TASK_TRANSACTION,
+        SIM_TASK_TRANSACTION, SIM_TASK_OLD_WRITE, SIM_TASK_DELETE_PART};
     struct prng *prng = &self->actor.prng;
     const bool is_changer = self - self->load->clients < CHANGERS;
     return is_changer ? changes[prng_below(prng, is_guarded ? 12 : 3)]
-                      : uses[prng_below(prng, is_guarded ? 12 : 1)];
+                      : uses[prng_below(prng, is_guarded ? 15 : 1)];
 }
 
 static bool is_guarded(const struct sim_node *node) {
@@ -404,6 +411,7 @@ static bool begin_task(struct sim_collection_client *self) {
                  [SIM_TASK_TRANSACTION] = {sim_collection_transact, true},
                  [SIM_TASK_RAW_WRITE] = {sim_collection_write_raw, true},
                  [SIM_TASK_DELETE_ALL] = {sim_collection_write_raw, true},
+                 [SIM_TASK_DELETE_PART] = {sim_collection_delete_part, true},
                  [SIM_TASK_CREATE] = {sim_collection_change, false},
                  [SIM_TASK_DROP] = {sim_collection_change, false},
                  [SIM_TASK_VERIFY] = {sim_collection_verify, false},
@@ -514,8 +522,10 @@ static bool is_idle(struct sim_world *world) {
     return true;
 }
 
-static uint64_t count_final_tasks(struct sim_world *world) {
-    return world->collections->final_done;
+// Across distant regions and many shards, the pages of one task can outlast a wait.
+static uint64_t count_final_steps(struct sim_world *world) {
+    const struct sim_collections *self = world->collections;
+    return (uint64_t)self->final_done * STEPS_MAX + self->clients[0].steps;
 }
 
 // The deletion removes whatever could keep the index from being built.
@@ -532,11 +542,12 @@ void sim_collections_finish(struct sim_world *world) {
                                    sizeof(tasks[0]));
     struct sim_collection_client *client = &self->clients[0];
     client->has_succeeded = false;
+    client->steps = 0;
     client->actor.budget_ns = SIM_FINAL_BUDGET_NS;
     sim_actor_start(&client->actor);
     (void)sim_await_with(world,
                          (struct sim_wait){"each collection task succeeded", is_idle,
-                                           .under_load = true, .progress = count_final_tasks});
+                                           .under_load = true, .progress = count_final_steps});
 }
 
 // --- The audit

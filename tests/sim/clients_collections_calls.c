@@ -81,6 +81,7 @@ void sim_collection_write(struct sim_collection_client *self) {
     const struct slice envelope = sim_collection_copy(self, buf_slice(&self->actor.call.payload));
     self->call = (struct collection_call){COLLECTION_CALL_WRITE,
                                           .writes = {items, op->write_count, .envelope = envelope}};
+    self->call.writes.is_only_copy = prng_chance(&self->actor.prng, 1, 4);
     sim_collection_ask(self, sim_collection_settle);
 }
 
@@ -101,6 +102,37 @@ void sim_collection_write_raw(struct sim_collection_client *self) {
     sim_collection_commit(self, commit, sim_collection_settle);
 }
 
+// It aims at keys that this client has last seen as release 0.5's.
+void sim_collection_delete_part(struct sim_collection_client *self) {
+    enum { ENTRY, INDEX, SCHEMA, DOCUMENTS };
+    struct prng *prng = &self->actor.prng;
+    const struct sim_old_view *view = &self->old;
+    const uint32_t number = (uint32_t)prng_between(prng, 1, MODEL_DOCUMENTS - 1);
+    const struct model_entries entries =
+        model_derive(&view->schema, self->index, &view->documents[number], number);
+    const uint64_t target = prng_between(prng, entries.count > 0 ? ENTRY : SCHEMA, DOCUMENTS);
+    const struct model_key index = model_index_key(view->schema.ids[self->index]);
+    struct command_mutation mutation = {
+        COMMAND_DELETE, .key = sim_collection_key(self, target == ENTRY ? entries.items[0].key
+                                                                        : model_schema_key())};
+    if (target == INDEX) {
+        mutation = (struct command_mutation){COMMAND_DELETE_RANGE, sim_collection_key(self, index),
+                                             .value = sim_collection_end(self, index)};
+    } else if (target == DOCUMENTS) {
+        struct model_op *op = sim_collection_op(self);
+        for (; op->write_count < 2; op->write_count++) {
+            op->writes[op->write_count] =
+                (struct model_write){MODEL_DELETE_IF_FOUND, .number = number + op->write_count};
+        }
+        mutation = (struct command_mutation){
+            COMMAND_DELETE_RANGE, sim_collection_key(self, model_document_key(number)),
+            .value = sim_collection_end(self, model_document_key(number + 1))};
+    }
+    sim_collection_commit(self,
+                          (struct command_commit){.mutation_count = 1, .mutations = &mutation},
+                          sim_collection_settle);
+}
+
 // --- Finds
 
 // An exclusive bound names the neighbor of the model's inclusive one.
@@ -117,10 +149,29 @@ static struct collection_bound draw_bound(struct sim_collection_client *self, in
         is_exclusive};
 }
 
+// To the checker, it is a find in a range of keys.
+static void draw_get(struct sim_collection_client *self) {
+    enum { COUNT = 3 };
+    const uint32_t first =
+        (uint32_t)prng_between(&self->actor.prng, 1, MODEL_DOCUMENTS - COUNT + 1);
+    struct slice *primaries = sim_collection_keep(self, COUNT * sizeof(*primaries));
+    for (uint32_t i = 0; i < COUNT; i++) {
+        const struct model_key primary = model_primary(first + i);
+        primaries[i] = sim_collection_copy(self, model_key_slice(&primary));
+    }
+    self->find = (struct model_find){MODEL_INDEX_COUNT, (int32_t)first, (int32_t)first + COUNT - 1,
+                                     .op = self->op};
+    self->call = (struct collection_call){COLLECTION_CALL_GET, .get = {primaries, COUNT}};
+}
+
 static void draw_query(struct sim_collection_client *self) {
     static const uint64_t highest[] = {30, 5, 5, 5, MODEL_TAGS, MODEL_DOCUMENTS};
     struct prng *prng = &self->actor.prng;
     struct model_find *find = &self->find;
+    if (prng_chance(prng, 1, 8)) {
+        draw_get(self);
+        return;
+    }
     *find = (struct model_find){prng_chance(prng, 1, 6) ? MODEL_INDEX_COUNT : self->index,
                                 .op = self->op};
     find->is_reverse = prng_chance(prng, 1, 3);
@@ -155,20 +206,23 @@ static void ask_for_page(struct sim_collection_client *self) {
 
 static bool take_page(struct sim_collection_client *self, const struct collection_result *result) {
     struct model_find *find = &self->find;
-    const uint32_t limit = self->call.find.limit;
-    if (find->count + result->count > MODEL_DOCUMENTS || (limit != 0 && result->count > limit) ||
-        result->document_count != (find->is_count_only ? 0 : result->count) ||
+    const bool is_get = self->call.kind == COLLECTION_CALL_GET;
+    const uint32_t limit = is_get ? 0 : self->call.find.limit;
+    const uint64_t count = is_get ? self->call.get.count : result->count;
+    if (find->count + count > MODEL_DOCUMENTS || (limit != 0 && count > limit) ||
+        result->document_count != (find->is_count_only ? 0 : count) ||
         (find->snapshot != 0 && find->snapshot != result->timestamp.v) ||
         hlc_before(result->timestamp, self->call.level.at_least)) {
         return false;
     }
     for (uint32_t i = 0; i < result->document_count; i++) {
         const struct collection_document *it = &result->documents[i];
-        find->numbers[find->count + i] = model_number(it->primary);
-        find->documents[find->count + i] =
+        if (is_get && it->json.size == 0) { continue; }
+        find->numbers[find->count] = model_number(it->primary);
+        find->documents[find->count++] =
             sim_collection_parse(self, it->json, it->version, it->expires);
     }
-    find->count += (uint32_t)result->count;
+    if (find->is_count_only) { find->count += (uint32_t)count; }
     find->snapshot = result->timestamp.v;
     find->is_complete = result->resume.size == 0;
     return true;
@@ -196,6 +250,7 @@ void sim_collection_find(struct sim_collection_client *self) {
         {.consistency = COMMAND_STRONG},
         {.consistency = COMMAND_STRONG},
         {.consistency = COMMAND_STRONG_READ_INDEX},
+        {.consistency = COMMAND_STRICT},
         {COMMAND_SESSION, .at_least = self->session},
         {COMMAND_BOUNDED, .staleness_us = 2000000},
         {load->newest != 0 ? COMMAND_AT : COMMAND_ANY, .at = {load->newest}},

@@ -16,6 +16,7 @@ enum sim_task {
     SIM_TASK_TRANSACTION,
     SIM_TASK_RAW_WRITE,
     SIM_TASK_DELETE_ALL,
+    SIM_TASK_DELETE_PART,  // which the guard must refuse if it would break an index
     SIM_TASK_CREATE,
     SIM_TASK_DROP,
     SIM_TASK_VERIFY,
@@ -34,6 +35,7 @@ typedef void (*sim_collection_answer_fn)(struct sim_collection_client *self,
 // What the model of release 0.5's client has read.
 struct sim_old_view {
     struct hlc_ts snapshot;
+    struct model_text schema_text;
     struct model_schema schema;
     struct model_document documents[MODEL_DOCUMENTS + 1];
     struct model_key keys[MODEL_DOCUMENTS + 1];  // unique entries, and the backfill's position
@@ -117,6 +119,7 @@ void sim_collection_write(struct sim_collection_client *self);
 void sim_collection_find(struct sim_collection_client *self);
 void sim_collection_transact(struct sim_collection_client *self);
 void sim_collection_write_raw(struct sim_collection_client *self);
+void sim_collection_delete_part(struct sim_collection_client *self);
 void sim_collection_change(struct sim_collection_client *self);
 void sim_collection_verify(struct sim_collection_client *self);
 // clients_collections_old.c

@@ -262,7 +262,10 @@ static void on_documents(struct sim_collection_client *self,
     struct codec_reader r;
     codec_reader_init(&r, result->base.payload);
     view->snapshot = result->base.certificate.timestamp;
-    if (!model_schema_parse(next_row(&r).value, &view->schema)) {
+    const struct slice text = next_row(&r).value;
+    view->schema_text = (struct model_text){""};
+    if (text.size > 0) { model_text_add(&view->schema_text, "%.*s", (int)text.size, text.data); }
+    if (!model_schema_parse(text, &view->schema)) {
         sim_fail(self->load->world, "collections: a client cannot parse the schema");
     }
     for (uint32_t number = 1; number <= MODEL_DOCUMENTS; number++) {
@@ -274,7 +277,46 @@ static void on_documents(struct sim_collection_client *self,
     self->next = view->key_count > 0 ? read_entries : commit;
 }
 
+// It reads nothing. Conditions validate the last schema that it saw, and the absence of its keys.
+static bool insert_blindly(struct sim_collection_client *self) {
+    const struct sim_old_view *view = &self->old;
+    struct model_write *write = &sim_collection_op(self)->writes[0];
+    if (view->schema.format != 1 || write->action != MODEL_PUT ||
+        write->values.p == MODEL_WRONG_TYPE) {
+        return false;
+    }
+    struct transaction txn = {.client = self};
+    const struct command_mutation document = sim_collection_mutation(self, write);
+    const struct slice text = slice_from_string(view->schema_text.bytes);
+    struct command_condition conditions[MODEL_INDEX_COUNT + 2] = {
+        {text.size > 0 ? COMMAND_VALUE_EQUALS : COMMAND_ABSENT,
+         sim_collection_key(self, model_schema_key()), .value = text},
+        {COMMAND_ABSENT, .key = document.key}};
+    txn.commit = (struct command_commit){
+        .condition_count = 2, .conditions = conditions, .mutations = txn.mutations};
+    add(&txn, document);
+    const struct model_key primary = model_primary(write->number);
+    for (uint32_t index = 0; index < MODEL_T; index++) {
+        const struct model_entry entry =
+            model_derive(&view->schema, (enum model_index)index, &write->values, write->number)
+                .items[0];
+        if (entry.key.size > 0) {
+            put(&txn, entry.key, model_key_slice(&primary), document.expiry);
+        }
+        if (!entry.is_unique) { continue; }
+        conditions[txn.commit.condition_count++] =
+            (struct command_condition){COMMAND_ABSENT, .key = sim_collection_key(self, entry.key)};
+    }
+    write->action = MODEL_INSERT;
+    sim_collection_commit(self, txn.commit, sim_collection_settle);
+    return true;
+}
+
 void sim_collection_as_old_client(struct sim_collection_client *self) {
+    if (self->task == SIM_TASK_OLD_WRITE && prng_chance(&self->actor.prng, 1, 3) &&
+        insert_blindly(self)) {
+        return;
+    }
     struct slice keys[MODEL_DOCUMENTS + 1] = {sim_collection_key(self, model_schema_key())};
     for (uint32_t number = 1; number <= MODEL_DOCUMENTS; number++) {
         keys[number] = sim_collection_key(self, model_document_key(number));
