@@ -204,16 +204,27 @@ static enum status document_prefix(struct buf *out, struct slice root) {
     return st == STATUS_OK ? buf_append(out, SLICE_LITERAL("\2doc\0")) : st;
 }
 
+static enum status index_prefix(struct buf *out, struct slice root) {
+    return collection_key_index(out, root, 0);
+}
+
 static bool check_cut(struct collection_plan *plan, const struct command_mutation *range,
                       struct slice root) {
     if (root.size == 0) { return true; }
     struct collection_scope *scope = collection__scope(plan, root);
     scope->must_check = true;
-    if (!collection__has_indexes(scope)) { return true; }
+    const bool has_schema =
+        slice_compare(range->key, scope->key) <= 0 && slice_compare(scope->key, range->value) < 0;
+    if (!collection__has_indexes(scope)) {
+        return !has_schema || !collection__has_dropped(scope) ||
+               slice_compare(range->key, collection__key(plan->op, root, index_prefix)) <= 0 ||
+               collection__refuse_raw(plan, scope, NULL,
+                                      "its schema cannot be deleted while a dropped index may "
+                                      "have entries; call drop_index again first");
+    }
     const struct collection_schema *schema = scope->content.schema;
     bool is_harmful =
-        meets_prefix(range, collection__key(plan->op, root, document_prefix)) ||
-        (slice_compare(range->key, scope->key) <= 0 && slice_compare(scope->key, range->value) < 0);
+        has_schema || meets_prefix(range, collection__key(plan->op, root, document_prefix));
     for (uint32_t i = 0; i < schema->index_count; i++) {
         is_harmful |= meets_prefix(range, schema->indexes[i].prefix);
     }
@@ -279,7 +290,14 @@ static bool take(struct collection_plan *plan, uint32_t item) {
     struct collection_scope *scope = collection__scope(plan, key.root);
     if (may_be_orphan(plan, scope, mutation, key)) { (void)collection__read_scope(plan, scope); }
     const bool is_schema = key.kind == COLLECTION_KEY_SCHEMA;
-    if (!is_schema && !collection__has_indexes(scope)) { return true; }
+    if (!is_schema && !collection__has_indexes(scope)) {
+        // The same commit may delete the schema, which needs to know that these keys go too.
+        if (phase == PHASE_NOTE && mutation->kind == COMMAND_DELETE &&
+            key.kind != COLLECTION_KEY_DOCUMENT && collection__has_dropped(scope)) {
+            note_mutation(plan, mutation, key);
+        }
+        return true;
+    }
     if (phase == PHASE_NOTE) { note_mutation(plan, mutation, key); }
     if (is_schema) {
         return phase != PHASE_SCHEMA || collection__check_schema(plan, scope, mutation);

@@ -89,7 +89,10 @@ static bool writes_a_schema(struct collection_plan *plan, const struct collectio
 bool collection__check_schema(struct collection_plan *plan, struct collection_scope *scope,
                               const struct command_mutation *mutation) {
     scope->must_check = true;
-    if (!collection__has_indexes(scope) && !writes_a_schema(plan, scope, mutation)) { return true; }
+    if (!collection__has_indexes(scope) && !collection__has_dropped(scope) &&
+        !writes_a_schema(plan, scope, mutation)) {
+        return true;
+    }
     if (scope->cell == NULL) {
         // The earlier phases have used the cached schema, so this pass must be repeated.
         (void)collection__read_scope(plan, scope);

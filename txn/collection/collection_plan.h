@@ -142,6 +142,11 @@ static inline bool collection__is_derived_delete(const struct collection_cell *c
 struct collection_scope *collection__scope(struct collection_plan *self, struct slice root);
 // Makes a scope read its schema, instead of using the cache. Returns whether it is known.
 bool collection__read_scope(struct collection_plan *self, struct collection_scope *scope);
+// Dropped indexes may still have entries, which would join a new index if the IDs started again.
+static inline bool collection__has_dropped(const struct collection_scope *scope) {
+    return scope->content.schema != NULL && scope->content.schema->dropped_count > 0;
+}
+
 static inline bool collection__has_indexes(const struct collection_scope *scope) {
     return scope->content.schema != NULL && scope->content.schema->index_count > 0;
 }

@@ -321,6 +321,20 @@ TEST(test_a_collection_can_be_cleared_key_by_key) {
     assert_string_equal(entries(), "");
 }
 
+// Regression: the IDs started again, so the next index inherited the dropped one's entries.
+TEST(test_the_schema_outlives_the_entries_of_a_dropped_index) {
+    expect_end(put_schema(SCHEMA(2, "", "1")), STATUS_OK, "");
+    expect_end(run_mutation(delete_key(SCHEMA_KEY)), STATUS_FAILED_PRECONDITION, GUARDED);
+    expect_end(run_mutation(put(SCHEMA_KEY, json("1"))), STATUS_FAILED_PRECONDITION, GUARDED);
+    expect_end(run_mutation(delete_range(SCHEMA_KEY, KEY("\2d"))), STATUS_FAILED_PRECONDITION,
+               GUARDED);
+    const struct command_mutation all[] = {delete_key(doc_key("ann")),
+                                           delete_key(entry_key(1, "a")), delete_key(SCHEMA_KEY)};
+    expect_end(run_all(all, 3), STATUS_OK, "");
+    assert_false(stored(SCHEMA_KEY).found);
+    assert_string_equal(entries(), "");
+}
+
 TEST_WITH(test_an_old_client_builds_an_index, collection_setup, collection_teardown) {
     expect_end(run_mutation(put(doc_key("ann"), json("{'email':'a'}"))), STATUS_OK, "");
     expect_end(run_mutation(put(entry_key(1, "x"), SLICE_LITERAL("x"))), STATUS_OK, "");
