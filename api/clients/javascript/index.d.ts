@@ -303,7 +303,7 @@ export interface Document<T = Record<string, unknown>> {
   cursor: string;
 }
 
-/** Its timestamps are getters, which JSON.stringify and the spread syntax leave out. */
+/** A plain object. JSON.stringify writes its timestamps as strings, but rejects those of a copy. */
 export interface StoredDocument<T = Record<string, unknown>> extends Document<T> {
   /** The commit timestamp, for `ifVersion`; 0 for a transaction's own write. */
   readonly version: bigint;
@@ -313,6 +313,7 @@ export interface StoredDocument<T = Record<string, unknown>> extends Document<T>
 
 /** A write throws ConditionFailed unless these hold for the stored document. */
 export interface DocumentConditions {
+  /** Throws a TypeError if it is present, but undefined or null. */
   ifVersion?: bigint;
   /** Values by path, as in `{ 'address.city': 'Oslo' }`. A missing field equals null. */
   ifFields?: Record<string, unknown>;

@@ -56,7 +56,7 @@ async function collection({ name, calls }, txn) {
   if (!collections.has(name)) collections.set(name, db.collection(name));
   const target = txn ? collections.get(name).within(txn) : collections.get(name);
   const shows = {
-    find: (found) => found.map(Object.values),
+    find: (found) => found.map((it) => [it.key, it.value, it.cursor]),
     get_many: (values) => values.map((it) => it ?? null),
     get_document: (it) => it && [it.key, it.value, it.version, it.expiresAt],
     indexes: (indexes) => indexes.map((it) => [it.name, Object.entries(it.fields), it.unique, it.ready]),

@@ -115,6 +115,29 @@ test('rows survive spreading and JSON.stringify', async () => {
   assert.deepEqual([copy.version, changed.timestamp, Buffer.from(copy.key)], [`${version}`, `${version}`, row.key]);
 });
 
+test('a copy of a document keeps its version', async () => {
+  const notes = db.collection('notes');
+  await notes.put(1, { n: 1 });
+  const [found] = await notes.find();
+  const { version } = await notes.getDocument(1);
+  assert.deepEqual([{ ...found }, structuredClone(found)], [found, found]);
+  assert.equal(JSON.parse(JSON.stringify(found)).version, `${version}`);
+  await notes.put(1, { n: 2 }, { ifVersion: { ...found }.version });
+  await assert.rejects(notes.put(1, { n: 3 }, { ifVersion: { ...found }.version }), { name: 'ConditionFailed' });
+});
+
+test('a missing version does not make a write unconditional', async () => {
+  const drafts = db.collection('drafts');
+  await drafts.put(1, { n: 1 }, { ttlMs: 600000 });
+  const refusal = { name: 'TypeError', message: /leave the option out/ };
+  for (const ifVersion of [undefined, null]) {
+    await assert.rejects(drafts.put(1, {}, { ifVersion }), refusal);
+    await assert.rejects(drafts.update(1, { n: 2 }, { ifVersion }), refusal);
+    await assert.rejects(db.transact((txn) => drafts.within(txn).delete(1, { ifVersion })), refusal);
+  }
+  assert.deepEqual(await drafts.get(1), { n: 1 });
+});
+
 test('a bound that would have no effect is refused', () => {
   assert.throws(() => db.scan(['p', 'ann'], { end: [3] }), /outside the prefix/);
 });

@@ -71,7 +71,7 @@ await db.transact((txn) => people.within(txn).put(person.key, { name: person.val
 await people.find('name', [], { after: person.cursor });
 await people.createIndex('tags', { tags: 'string[]', id: 'int64' });
 const stored = await people.getDocument(1, { maxStalenessMs: 5 });
-const renamed: { name: string } = await people.update(1, { name: 'Bob' }, { add: { visits: 1n }, ifVersion: stored?.version, note: 'why' });
+const renamed: { name: string } = await people.update(1, { name: 'Bob' }, { add: { visits: 1n }, ifVersion: stored!.version, note: 'why' });
 await people.insertMany(new Map([[1, renamed]]), { ttlMs: 5 });
 console.log(await people.count() + await people.count('name', [], { start: 'A' }), await people.find({ start: ['a', 1], limit: 1 }));
 console.log((await people.verify({ repair: true }))[0].repaired, (await people.indexes())[0].ready, (await people.getMany([1]))[0]?.name);

@@ -4,7 +4,7 @@
 const outcome = require('./outcome.js');
 const { snapshotOf } = require('./consistency.js');
 const {
-  Document, exists, fromDocKey, homeOf, rejectionOf, toDocKey, toFields, toIndexFields, toIndexedValue, toObject, toWrite, valueOf,
+  documentOf, exists, fromDocKey, homeOf, rejectionOf, toDocKey, toFields, toIndexFields, toIndexedValue, toObject, toWrite, valueOf,
 } = require('./documents.js');
 const { FailedPrecondition, InvalidArgument } = require('./errors.js');
 const { EXPIRY } = require('./mutations.js');
@@ -82,7 +82,7 @@ class Collection {
   }
 
   async getDocument(key, ...rest) {
-    return (await this.#get('collection.getDocument', [key], rest, (name, message) => new Document(name, message)))[0];
+    return (await this.#get('collection.getDocument', [key], rest, documentOf))[0];
   }
 
   async getMany(keys, ...rest) {
@@ -124,7 +124,7 @@ class Collection {
     for (const found = []; ;) {
       request.limit = Math.min(limit - found.length, PAGE_DOCUMENTS);
       const page = await this.#page(call, request);
-      for (const message of page.documents) found.push(new Document(this.#name, message));
+      for (const message of page.documents) found.push(documentOf(this.#name, message));
       if (!Collection.#advance(call, request, page) || found.length >= limit) return found;
     }
   }

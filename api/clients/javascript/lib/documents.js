@@ -64,6 +64,9 @@ function toWrite(collection, key, options) {
     ttlMs: undefined, expiresAt: undefined, ifVersion: undefined, ifFields: undefined, returnsDocument: false,
   };
   if (options === NO_OPTIONS) return write;
+  if (options.ifVersion == null && 'ifVersion' in options) {
+    throw new TypeError(`ifVersion is ${options.ifVersion}; pass the version of a document, or leave the option out to write unconditionally`);
+  }
   if (options.ifVersion === 0n) throw new InvalidArgument('ifVersion must be the version of a committed document, not 0');
   write.ifVersion = toTimestamp(options.ifVersion);
   write.ifFields = toFields(options.ifFields, 'ifFields');
@@ -90,27 +93,9 @@ function valueOf(collection, message) {
   }
 }
 
-// The timestamps are not own properties, so that JSON.stringify accepts a document and its copies.
-class Document {
-  #version;
-  #expiresAt;
-
-  constructor(collection, message) {
-    this.key = fromDocKey(message.key);
-    this.value = valueOf(collection, message);
-    this.cursor = message.cursor;
-    this.#version = message.version;
-    this.#expiresAt = message.expiresAt;
-  }
-
-  get version() {
-    return this.#version;
-  }
-
-  get expiresAt() {
-    return this.#expiresAt;
-  }
-}
+const documentOf = (collection, message) => json.serializable({
+  key: fromDocKey(message.key), value: valueOf(collection, message), cursor: message.cursor, version: message.version, expiresAt: message.expiresAt,
+});
 
 function rejectionOf(rejection, writes) {
   if (!rejection) return new ConditionFailed('the write was rejected, but the reason was lost');
@@ -119,4 +104,4 @@ function rejectionOf(rejection, writes) {
   return new Kind(message, { reason, field: index, key: rowKey(writes[position].collection, writes[position].key) });
 }
 
-module.exports = { Document, exists, fromDocKey, homeOf, rejectionOf, toDocKey, toFields, toIndexFields, toIndexedValue, toObject, toWrite, valueOf };
+module.exports = { documentOf, exists, fromDocKey, homeOf, rejectionOf, toDocKey, toFields, toIndexFields, toIndexedValue, toObject, toWrite, valueOf };
