@@ -4,6 +4,7 @@
 #include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/document.h"
 #include "api/toolkit/session/change_json.h"
+#include "api/toolkit/session/collection_check.h"
 #include "api/toolkit/session/lifetime.h"
 #include "api/toolkit/session/read_options.h"
 #include "dataplane/codec/json_scan.h"
@@ -52,6 +53,18 @@ static enum cli_exit read_columns(struct finding *self) {
         list += size;
     } while (*list++ != '\0');
     return CLI_OK;
+}
+
+// It is no error, because a script may well read a collection before its first write.
+static void warn_if_unknown(const struct finding *self, const struct lc_doc_find *find) {
+    struct cli *cli = self->cli;
+    if (self->count > 0 || find->index != NULL || cli->quiet) { return; }
+    const struct lc_collection collection = {find->keyspace, find->collection, cli->timeout_ms};
+    struct err err = {0};
+    if (collection_check_exists(cli->session->client, &collection, find->snapshot, &err) ==
+        STATUS_NOT_FOUND) {
+        cli_warn(cli, "warning: %s", err.message);
+    }
 }
 
 // --- Rows
@@ -182,6 +195,7 @@ static enum cli_exit run_find(struct cli *cli) {
     if (lc_doc_find_all(cli->session->client, &find, &pages, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, self.has_begun ? "the output is incomplete" : NULL);
     }
+    warn_if_unknown(&self, &find);
     if (cli_written(cli) == CLI_OK) { print_end(&self); }
     return cli_written(cli);
 }
@@ -207,6 +221,7 @@ static enum cli_exit run_count(struct cli *cli) {
     if (lc_doc_find_all(cli->session->client, &find, &pages, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, NULL);
     }
+    warn_if_unknown(&self, &find);
     read_options_note(cli, cli->session, &self.certificate);
     if (cli->format != CLI_JSON) {
         (void)fprintf(cli->out, "%" PRIu64 "\n", self.count);

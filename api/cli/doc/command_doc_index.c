@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `doc index list`, `create`, `drop` and `verify`.
 #include "api/cli/doc/doc.h"
+#include "api/client/lightcone_warning.h"
 #include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/document.h"
 #include "api/toolkit/base/text.h"
@@ -86,6 +87,21 @@ static void report_change(struct cli *cli, const struct index_change *change, co
     }
 }
 
+// The node's message ends with the value. A string is no better as a time after another import.
+static const char *hint_for(const struct lc_result *result) {
+    if (status_is_retryable(result->status) || result->status == STATUS_DEADLINE_EXCEEDED ||
+        result->status == STATUS_UNKNOWN_OUTCOME) {
+        return "repeat the command to resume";
+    }
+    if (!slice_equal(lc_result_reason(result), SLICE_LITERAL("WRONG_TYPE"))) { return NULL; }
+    const char *message =
+        arena_format("%.*s", (int)result->message.size, (const char *)result->message.data);
+    return strstr(message, ", not \"") != NULL && strstr(message, "RFC 3339") == NULL
+               ? "the value is a string; if it came from CSV or TSV, repeat `kv import` "
+                 "with --replace --types COLUMN:TYPE"
+               : NULL;
+}
+
 static enum cli_exit change_index(struct cli *cli, const struct lc_index *create) {
     struct lc_collection collection;
     enum cli_exit exit = doc_connect(cli, &collection);
@@ -97,9 +113,7 @@ static enum cli_exit change_index(struct cli *cli, const struct lc_index *create
     if (st == STATUS_OK) {
         report_change(cli, &change, name);
     } else {
-        const bool may_resume = status_is_retryable(st) || st == STATUS_DEADLINE_EXCEEDED ||
-                                st == STATUS_UNKNOWN_OUTCOME;
-        exit = session_fail(cli, &reply.result, may_resume ? "repeat the command to resume" : NULL);
+        exit = session_fail(cli, &reply.result, hint_for(&reply.result));
     }
     lc_reply_free(&reply);
     return exit;

@@ -8,6 +8,7 @@
 #include "api/toolkit/base/progress.h"
 #include "api/toolkit/formats/output.h"
 #include "api/toolkit/formats/writer.h"
+#include "api/toolkit/session/collection_check.h"
 #include "api/toolkit/session/home.h"
 #include "api/toolkit/session/lifetime.h"
 #include "api/toolkit/session/range.h"
@@ -146,6 +147,22 @@ static enum cli_exit check_home(struct cli *cli, bool is_lossy) {
     return CLI_OK;
 }
 
+// A misspelled name must not replace a backup with an empty file.
+static enum cli_exit check_collection(const struct export *self, struct lc_snapshot snapshot) {
+    struct cli *cli = self->cli;
+    const struct lc_collection collection = {cli->session->keyspace, self->range->collection,
+                                             cli->timeout_ms};
+    if (collection.name == NULL || self->writer.count + self->stray_rows > 0) { return CLI_OK; }
+    if (args_flag(&cli->args, "rescue")) {  // the check needs a quorum
+        cli_warn_always(cli, "warning: no documents were found; check the collection's name");
+        return CLI_OK;
+    }
+    struct err err = {0};
+    return collection_check_exists(cli->session->client, &collection, snapshot, &err) == STATUS_OK
+               ? CLI_OK
+               : cli_fail_err(cli, &err, "nothing was exported");
+}
+
 static enum cli_exit export_to(struct cli *cli, const struct range *range, uint64_t at,
                                struct writer_options format, FILE *file) {
     const bool rescues = args_flag(&cli->args, "rescue");
@@ -173,6 +190,10 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
     }
     exit = rescues ? rescue_walk(cli, cli->session, range, &rescue)
                    : range_walk(cli, cli->session, range, &walk);
+    if (exit == CLI_OK) {
+        exit =
+            check_collection(&export, (struct lc_snapshot){at != 0 ? LC_AT : LC_STRONG, .at = at});
+    }
     if (exit == CLI_OK) { export.write_error = writer_finish(&export.writer); }
     progress_end(&export.progress);
     exit = report(cli, &export, exit);

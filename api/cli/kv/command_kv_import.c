@@ -21,8 +21,11 @@
 #include "dataplane/shard/shard_keyspace.h"
 
 #include <inttypes.h>
+#include <string.h>
 
-enum { SMALL_FILE_SIZE = 1 << 20 };
+enum { SMALL_FILE_SIZE = 1 << 20, TYPES_MAX = 1000 };
+
+#define TYPES "string, integer, int64, number, boolean or time"
 
 struct import {
     struct rows_file file;
@@ -45,6 +48,8 @@ struct import {
     uint64_t expired_count;  // skipped, because writing them would delete live keys
     struct buf prefix;       // of the documents, with --collection
     struct rows_collection collection;
+    struct rows_field *types;  // of --types
+    size_t type_count;
     bool may_have_indexes;  // the keyspace, and so the file's entries and schemas are held back
     struct held_indexes held;
 };
@@ -396,6 +401,47 @@ static void free_indexes(void *indexes) {
     lc_indexes_free(indexes);
 }
 
+static enum cli_exit add_type(struct cli *cli, struct import *self, const char *text) {
+    struct rows_field field = {.is_from_user = true};
+    const char *colon = strrchr(text, ':');
+    if (colon == NULL || colon == text ||
+        !collection_type_parse(slice_from_string(colon + 1), &field.type, &field.is_array)) {
+        return cli_usage(cli, "--types: \"%.60s\": expected COLUMN:TYPE, where TYPE is " TYPES,
+                         text);
+    }
+    field.path = arena_format("%.*s", (int)(colon - text), text);
+    for (size_t i = 0; i < self->type_count; i++) {
+        if (strcmp(self->types[i].path, field.path) == 0) {
+            return cli_usage(cli, "--types: \"%.60s\" is given twice", field.path);
+        }
+    }
+    if (self->type_count == TYPES_MAX) {
+        return cli_usage(cli, "--types: at most %d columns", TYPES_MAX);
+    }
+    self->types[self->type_count++] = field;
+    return CLI_OK;
+}
+
+// Only a comma after a colon ends an item, so that the name of a column may have one.
+static enum cli_exit read_types(struct cli *cli, struct import *self) {
+    if (args_has(&cli->args, "types") && !args_has(&cli->args, "collection")) {
+        return cli_usage(cli, "--types requires --collection");
+    }
+    self->types = arena_alloc(TYPES_MAX, sizeof(*self->types));
+    enum cli_exit exit = CLI_OK;
+    const char *list = NULL;
+    for (size_t i = 0; exit == CLI_OK && (list = args_list(&cli->args, "types", i)) != NULL; i++) {
+        do {
+            list += strspn(list, " ");
+            size_t size = strcspn(list, ":");
+            size += strcspn(list + size, ",");
+            exit = add_type(cli, self, arena_format("%.*s", (int)size, list));
+            list += size;
+        } while (exit == CLI_OK && *list++ != '\0');
+    }
+    return exit;
+}
+
 // Finds the fields that CSV must convert. The arena owns them.
 static enum cli_exit open_collection(struct cli *cli, struct import *self) {
     const struct lc_collection collection = {cli->session->keyspace,
@@ -409,12 +455,14 @@ static enum cli_exit open_collection(struct cli *cli, struct import *self) {
     if (lc_index_list(cli->session->client, &collection, NULL, indexes, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, "nothing was imported");
     }
-    size_t count = 0;
+    size_t count = self->type_count;
     for (uint32_t i = 0; i < indexes->count; i++) {
         count += indexes->items[i].field_count;
     }
     struct rows_field *fields = arena_alloc(count + 1, sizeof(*fields));
-    self->collection = (struct rows_collection){buf_slice(&self->prefix), .fields = fields};
+    memcpy(fields, self->types, self->type_count * sizeof(*fields));
+    self->collection = (struct rows_collection){buf_slice(&self->prefix), .fields = fields,
+                                                .field_count = self->type_count};
     for (const struct lc_index *it = indexes->items; it < indexes->items + indexes->count; it++) {
         for (uint32_t i = 0; i < it->field_count; i++) {
             struct rows_field *field = &fields[self->collection.field_count];
@@ -428,7 +476,8 @@ static enum cli_exit open_collection(struct cli *cli, struct import *self) {
     if (key_types_has(&types, LC_DOC_KEY_TEXT, &self->collection.has_text_keys, &err) !=
             STATUS_OK ||
         key_types_has(&types, LC_DOC_KEY_INTEGER, &self->collection.has_integer_keys, &err) !=
-            STATUS_OK) {
+            STATUS_OK ||
+        key_types_has_uuid(&types, &self->collection.has_uuid_keys, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, "nothing was imported");
     }
     return CLI_OK;
@@ -490,8 +539,10 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
 static enum cli_exit run(struct cli *cli) {
     struct import self = {.window = args_number(&cli->args, "duplicate-window"),
                           .ttl = lifetime_ttl(cli)};
-    enum cli_exit exit = rows_file_open(cli, "", args_operand(&cli->args, 1),
-                                        args_text(&cli->args, "format"), &self.file);
+    enum cli_exit exit = read_types(cli, &self);
+    if (exit != CLI_OK) { return exit; }
+    exit = rows_file_open(cli, "", args_operand(&cli->args, 1), args_text(&cli->args, "format"),
+                          &self.file);
     if (exit != CLI_OK) { return exit; }
     const struct session_options options = {.route = SESSION_LEADERS,
                                             .keyspace = args_operand(&cli->args, 0)};
@@ -521,6 +572,11 @@ static const struct args_option options[] = {
      .choices = ROWS_FORMATS},
     DOCUMENT_OPTION_COLLECTION("import each row as a document of this collection; in CSV and TSV, "
                                "indexed fields get their declared types"),
+    {.name = "types",
+     .kind = ARGS_LIST,
+     .placeholder = "COLUMN:TYPE[,...]",
+     .help = "with --collection, the types of CSV or TSV columns, which are otherwise "
+             "strings unless they are indexed: " TYPES ", or an array such as string[]"},
     ROWS_FILE_OPTIONS,
     {.name = "replace",
      .kind = ARGS_FLAG,
@@ -578,7 +634,7 @@ const struct cli_command commands_kv_import = {
     .examples = "  lightcone kv import users users.jsonl\n"
                 "  lightcone kv import users users.csv --key-column email\n"
                 "  lightcone kv import shop orders.csv --key '[\"order\", {id}]'\n"
-                "  lightcone kv import shop orders.csv --collection orders\n"
+                "  lightcone kv import shop orders.csv --collection orders --types cents:integer\n"
                 "  lightcone kv import shop orders.txt --backslashes copy --no-header\n"
                 "  apt-cache dumpavail | lightcone kv import packages - --format debian\n"
                 "  lightcone kv export a - | lightcone kv import b -\n",

@@ -31,6 +31,8 @@ NODISCARD enum status document_key_of_string(struct slice text, struct buf *out_
 // Reads what document_key_add_json writes. INVALID_ARGUMENT.
 NODISCARD enum status document_key_of_json(struct slice json, struct buf *out_primary,
                                            struct err *err);
+// Takes the usual text of a UUID, in any case. Returns false, and appends nothing, for other text.
+bool document_key_of_uuid(struct slice text, struct buf *out_primary);
 // Appends a key that people confuse with this one: "7" for 7, the string for a UUID, and the
 // reverse. Returns false if there is none.
 bool document_key_twin(struct slice primary, struct buf *out_primary);

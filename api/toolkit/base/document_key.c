@@ -123,6 +123,19 @@ void document_add_key_member(struct buf *out, struct slice primary) {
     text_add_string(out, "\"");
 }
 
+bool document_key_of_uuid(struct slice text, struct buf *out_primary) {
+    static const char layout[] = "00000000-0000-0000-0000-000000000000";
+    if (text.size != UUID_TEXT_SIZE) { return false; }
+    char lower[UUID_TEXT_SIZE + 1] = {0};
+    for (size_t i = 0; i < text.size; i++) {
+        if (layout[i] == '-' ? text.data[i] != '-' : !isxdigit(text.data[i])) { return false; }
+        lower[i] = (char)tolower(text.data[i]);
+    }
+    char tagged[TEXT_SIZE];
+    (void)snprintf(tagged, sizeof(tagged), "{\"uuid\":\"%s\"}", lower);
+    return document_key_of_json(slice_from_string(tagged), out_primary, NULL) == STATUS_OK;
+}
+
 bool document_key_twin(struct slice primary, struct buf *out_primary) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
@@ -136,11 +149,8 @@ bool document_key_twin(struct slice primary, struct buf *out_primary) {
             st = document_key_of_string(typed, out_primary, NULL);
         } else if (document_key_is_integer(content)) {
             st = document_key_of_json(content, out_primary, NULL);
-        } else if (content.size == UUID_TEXT_SIZE) {
-            char tagged[TEXT_SIZE];
-            (void)snprintf(tagged, sizeof(tagged), "{\"uuid\":%.*s}", (int)json.size,
-                           (const char *)json.data);
-            st = document_key_of_json(slice_from_string(tagged), out_primary, NULL);
+        } else if (document_key_of_uuid(content, out_primary)) {
+            st = STATUS_OK;
         }
     }
     buf_deinit(&text);

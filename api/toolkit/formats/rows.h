@@ -35,18 +35,19 @@ enum rows_quotes { ROWS_QUOTES_AUTO, ROWS_QUOTES_CSV, ROWS_QUOTES_NONE };
 // AUTO is like LITERAL, but refuses a file that looks like PostgreSQL's COPY text format.
 enum rows_backslashes { ROWS_BACKSLASHES_AUTO, ROWS_BACKSLASHES_COPY, ROWS_BACKSLASHES_LITERAL };
 
-// A field that an index declares.
+// A field whose type an index or the user declares.
 struct rows_field {
     const char *path;
     enum collection_type type;
     bool is_array;
+    bool is_from_user;  // such fields come first, and each needs a column
 };
 
 struct rows_collection {
     struct slice prefix;  // of its documents' keys
     const struct rows_field *fields;
     size_t field_count;
-    bool has_text_keys, has_integer_keys;  // before the import
+    bool has_text_keys, has_integer_keys, has_uuid_keys;  // before the import
 };
 
 // What is left zero is found in the file.
@@ -87,6 +88,8 @@ struct rows {
     const char *lacking_field;  // read-only: the first indexed path that has no column, or NULL
     // private
     bool is_string[KEY_TEMPLATE_FIELDS_MAX];  // those fields in the first row
+    const struct rows_field *key_field;       // what the user declares for the key column, or NULL
+    bool has_uuid_keys;                       // the key column is read as UUIDs
     struct buf key;
     struct buf value;
     struct buf scratch;

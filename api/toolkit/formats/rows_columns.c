@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Makes a document of the cells of a record. A cell stays a string unless an index declares its
-// type. A dotted name nests only beside an indexed path, because "Price excl. VAT" is one name.
+// Makes a document of the cells of a record. A cell stays a string unless an index or the user
+// declares its type. A dotted name nests only beside a declared path, because "Price excl.
+// VAT" is one name.
 #include "api/toolkit/formats/rows_columns.h"
 
 #include "api/toolkit/base/document.h"
@@ -17,6 +18,7 @@ struct rows_column {
     size_t position;
     struct slice path;
     const struct rows_field *field;  // that it is, or that lies inside it; NULL = none
+    bool is_indexed;
     bool nests;
 };
 
@@ -33,6 +35,7 @@ static struct rows_column column_of(const struct rows_collection *collection, si
         const struct slice path = slice_from_string(field->path);
         const bool is_inside = name.size <= path.size && document_paths_overlap(name, path);
         if (is_inside && column.field == NULL) { column.field = field; }
+        column.is_indexed |= is_inside && !field->is_from_user;
         column.nests |= first_name(name).size < name.size && first_name(path).size < path.size &&
                         slice_equal(first_name(name), first_name(path));
     }
@@ -78,6 +81,24 @@ static bool claim_column(struct rows_columns *self, const struct rows_collection
     return false;
 }
 
+static enum status declare_key(struct rows *rows, const struct rows_field *field, struct err *err) {
+    if (field == NULL || !field->is_from_user) { return STATUS_OK; }
+    if (rows->options.key.count > 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "--types: the type of \"%.60s\" comes from the template of --key",
+                       field->path);
+    }
+    if (field->is_array ||
+        (field->type != COLLECTION_TYPE_STRING && field->type != COLLECTION_TYPE_INTEGER &&
+         field->type != COLLECTION_TYPE_INT64)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "--types: the key column \"%.60s\" must be string, integer or int64",
+                       field->path);
+    }
+    rows->key_field = field;
+    return STATUS_OK;
+}
+
 enum status rows__columns_init(struct rows_columns *self, struct rows *rows,
                                const struct csv_record *names, struct err *err) {
     const struct rows_collection *collection = rows->options.collection;
@@ -88,15 +109,20 @@ enum status rows__columns_init(struct rows_columns *self, struct rows *rows,
     }
     for (size_t i = 0; i < collection->field_count; i++) {
         const char *path = collection->fields[i].path;
-        if (!claim_column(self, collection, path) && rows->lacking_field == NULL) {
-            rows->lacking_field = path;
+        if (claim_column(self, collection, path)) { continue; }
+        if (collection->fields[i].is_from_user) {
+            return err_set(err, STATUS_INVALID_ARGUMENT, "--types: there is no column \"%.60s\"",
+                           path);
         }
+        if (rows->lacking_field == NULL) { rows->lacking_field = path; }
     }
     size_t kept = 0;
     for (const struct rows_column *it = self->items; it < self->items + self->count; it++) {
-        if (it->field != NULL || !rows__is_key_column(rows->table, it->position)) {
-            self->items[kept++] = *it;
+        const bool is_key = rows__is_key_column(rows->table, it->position);
+        if (is_key && declare_key(rows, it->field, err) != STATUS_OK) {
+            return STATUS_INVALID_ARGUMENT;
         }
+        if (it->is_indexed || !is_key) { self->items[kept++] = *it; }
     }
     self->count = kept;
     qsort(self->items, self->count, sizeof(*self->items), by_place);
@@ -141,8 +167,8 @@ enum status rows__columns_write(const struct rows_columns *self, const struct cs
     for (const struct rows_column *it = self->items; it < self->items + self->count; it++) {
         document_builder_member(&builder, it->path, it->nests);
         if (write_cell(it, record, dialect, out, err) == STATUS_OK) { continue; }
-        err_wrap(err, "column \"%.*s\", which is indexed", rows__shown(it->path),
-                 (const char *)it->path.data);
+        err_wrap(err, "column \"%.*s\"%s", rows__shown(it->path), (const char *)it->path.data,
+                 it->is_indexed ? ", which is indexed" : "");
         return STATUS_INVALID_ARGUMENT;
     }
     document_builder_finish(&builder);

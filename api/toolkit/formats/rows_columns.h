@@ -13,7 +13,8 @@ struct rows_columns {
     size_t count;
 };
 
-// Sets rows->lacking_field. INVALID_ARGUMENT; call rows__columns_deinit in any case.
+// Sets rows->lacking_field and rows->key_field. INVALID_ARGUMENT; call rows__columns_deinit in any
+// case.
 NODISCARD enum status rows__columns_init(struct rows_columns *self, struct rows *rows,
                                          const struct csv_record *names, struct err *err);
 void rows__columns_deinit(struct rows_columns *self);

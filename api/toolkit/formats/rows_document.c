@@ -4,6 +4,7 @@
 #include "api/toolkit/base/document.h"
 #include "api/toolkit/base/json_text.h"
 #include "api/toolkit/base/text.h"
+#include "api/toolkit/formats/field_value.h"
 #include "api/toolkit/formats/rows_internal.h"
 #include "dataplane/codec/json_scan.h"
 
@@ -148,12 +149,52 @@ void rows__write_document(struct buf *out, const struct rows_row *row) {
 
 // --- CSV and TSV
 
+static enum status take_declared_key(struct rows *self, struct slice cell, struct err *err) {
+    self->is_string[0] = self->key_field->type == COLLECTION_TYPE_STRING;
+    if (self->is_string[0]) { return document_key_of_string(cell, &self->key, err); }
+    buf_reset(&self->scratch);
+    if (field_value_convert(self->key_field->type, cell, &self->scratch, err) != STATUS_OK) {
+        err_wrap(err, "the key");
+        return STATUS_INVALID_ARGUMENT;
+    }
+    const struct slice digits = buf_slice(&self->scratch);
+    return document_key_of_json(
+        slice_equal(digits, SLICE_LITERAL("-0")) ? SLICE_LITERAL("0") : digits, &self->key, err);
+}
+
+// For a collection with UUID keys. NOT_FOUND if the cell is a key of one of its other types.
+static enum status take_uuid_key(struct rows *self, struct slice cell, struct err *err) {
+    const struct rows_collection *collection = self->options.collection;
+    if (self->count > 0 && !self->has_uuid_keys && !collection->has_text_keys) {
+        return STATUS_NOT_FOUND;
+    }
+    if (document_key_of_uuid(cell, &self->key)) {
+        self->has_uuid_keys = true;
+        return !collection->has_text_keys
+                   ? STATUS_OK
+                   : err_set(err, STATUS_INVALID_ARGUMENT,
+                             "the collection has both string and UUID keys; choose with "
+                             "--types COLUMN:string or --key '[{\"uuid\": \"{COLUMN}\"}]'");
+    }
+    if (!self->has_uuid_keys && (collection->has_text_keys || collection->has_integer_keys)) {
+        return STATUS_NOT_FOUND;
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "the key \"%.*s\" is not a UUID, unlike the collection's keys; "
+                   "to import all keys as strings, use --types COLUMN:string",
+                   rows__shown(cell), (const char *)cell.data);
+}
+
 // A column has one type. That of the collection's keys comes first, because 7 beside "7" would be a
 // second document. Otherwise the first row decides.
 enum status rows__take_document_key(struct rows *self, struct slice cell, uint64_t line,
                                     struct err *err) {
-    const bool is_integer = document_key_is_integer(cell);
+    if (self->key_field != NULL) { return take_declared_key(self, cell, err); }
     const struct rows_collection *collection = self->options.collection;
+    const enum status st =
+        collection->has_uuid_keys ? take_uuid_key(self, cell, err) : STATUS_NOT_FOUND;
+    if (st != STATUS_NOT_FOUND) { return st; }
+    const bool is_integer = document_key_is_integer(cell);
     const bool is_known = collection->has_text_keys != collection->has_integer_keys;
     if (self->count == 0) {
         self->is_string[0] = is_known ? collection->has_text_keys : !is_integer;
@@ -177,6 +218,12 @@ enum status rows__finish_document(struct rows *self, struct err *err) {
     const struct slice prefix = options->collection->prefix;
     if (self->format == ROWS_DEBIAN) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "--collection needs JSON, CSV or TSV");
+    }
+    if (options->collection->field_count > 0 && options->collection->fields[0].is_from_user &&
+        !rows__has_field_columns(self->table)) {
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "--types applies only to columns of CSV or TSV, but these documents are JSON");
     }
     if (options->key.is_tuple && slice_has_prefix(buf_slice(&self->key), prefix)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,

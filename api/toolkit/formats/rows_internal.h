@@ -17,6 +17,8 @@ enum status rows__next_debian(struct rows *self, struct rows_row *row, struct er
 enum status rows__next_table(struct rows *self, struct rows_row *row, struct err *err);
 void rows__describe_table(const struct rows *self, struct buf *out);
 bool rows__is_exported_table(const struct rows_table *table);
+// Whether the documents are made of the columns.
+bool rows__has_field_columns(const struct rows_table *table);
 bool rows__is_key_column(const struct rows_table *table, size_t column);
 // Matches "Expires At" with "expires_at".
 bool rows__is_similar(struct slice name, const char *wanted);

@@ -42,6 +42,10 @@ bool rows__is_exported_table(const struct rows_table *table) {
     return table->is_export;
 }
 
+bool rows__has_field_columns(const struct rows_table *table) {
+    return table != NULL && table->fields.items != NULL;
+}
+
 static struct slice name_of(const struct rows_table *table, size_t column) {
     return csv_trim(csv_field(&table->names, column));
 }
@@ -71,7 +75,8 @@ void rows__describe_table(const struct rows *self, struct buf *out) {
     }
     if (self->options.collection != NULL && self->options.key.count == 0 && !table->is_export &&
         self->count > 0) {
-        text_add_string(out, self->is_string[0] ? " (strings)" : " (integers)");
+        const char *type = self->is_string[0] ? "strings" : "integers";
+        text_addf(out, " (%s)", self->has_uuid_keys ? "UUIDs" : type);
     }
     text_add_string(out, "; value: ");
     if (table->fields.items != NULL) {
@@ -523,10 +528,10 @@ static enum status take_key(struct rows *self, uint64_t line, struct err *err) {
             rows__shown(name), name.size > 0 ? (const char *)name.data : "");
     }
     if (table->is_export) { return STATUS_OK; }
-    if (self->options.tuples && tuple_text_opens(text_trim(key))) {
+    if (self->options.tuples && self->key_field == NULL && tuple_text_opens(text_trim(key))) {
         return tuple_text_parse(key, &self->key, NULL, err);
     }
-    if (tuple_text_is_valid(key)) {
+    if (tuple_text_is_valid(key) && self->key_field == NULL) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "the key %.*s looks like a tuple; add --tuples to import it as one, or "
                        "--key '{COLUMN}' to import the text",

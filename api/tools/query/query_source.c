@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/tools/query/query_source.h"
 
-#include "api/toolkit/base/suggest.h"
+#include "api/toolkit/session/collection_check.h"
 #include "api/toolkit/session/key_types.h"
 #include "dataplane/base/mem.h"
 
@@ -12,7 +12,6 @@
 #include <time.h>
 
 enum { POLL_NS = 50000000, SECOND_NS = 1000000000 };
-enum { SUGGESTION_SCANS_MAX = 32, SUGGESTION_TIMEOUT_MS = 1000 };
 
 // --- Pages
 
@@ -51,43 +50,6 @@ void query_page_release(struct query_page *self) {
 
 // --- Describing a collection
 
-// Finds the first key from `start` on, and returns its first element if that is a string.
-static bool next_name(const struct query_cluster *self, struct slice start,
-                      struct lc_element *out) {
-    const struct lc_scan_options options = {.keyspace = self->keyspace,
-                                            .start = start,
-                                            .end = SLICE_LITERAL("\x03"),
-                                            .limit = 1,
-                                            .keys_only = true,
-                                            .timeout_ms = SUGGESTION_TIMEOUT_MS};
-    struct lc_scan *scan = NULL;
-    const struct lc_row *row = NULL;
-    struct err err = {0};
-    const bool found = lc_scan_open(self->client, &options, &scan, &err) == STATUS_OK &&
-                       lc_scan_next(scan, &row, &err) == STATUS_OK && row != NULL &&
-                       lc_tuple_get(row->key, 0, out) == STATUS_OK;
-    lc_scan_close(scan);
-    return found;
-}
-
-// Collections have no catalog, so this skips from one name to the next, as far as grants allow.
-static enum status refuse_unknown(const struct query_cluster *self, const char *collection,
-                                  struct err *err) {
-    struct suggest suggest = {.typed = collection};
-    struct lc_tuple start = {.size = 1, .data = {0x02}};
-    struct lc_element name;
-    for (int i = 0; i < SUGGESTION_SCANS_MAX; i++) {
-        if (!next_name(self, slice_make(start.data, start.size), &name)) { break; }
-        if (strcmp(name.data, collection) != 0) { suggest_offer(&suggest, "", name.data); }
-        start.size = 0;
-        lc_tuple_add_string(&start, slice_make(name.data, name.size));
-        if (start.status != STATUS_OK || start.size == LC_TUPLE_SIZE_MAX) { break; }
-        start.data[start.size++] = 0xff;
-    }
-    return err_set(err, STATUS_NOT_FOUND, "collection \"%.80s\" has no documents and no indexes%s",
-                   collection, suggest.text);
-}
-
 static enum status describe(void *ctx, const char *collection, uint64_t at,
                             struct query_description *out, struct err *err) {
     const struct query_cluster *self = ctx;
@@ -101,11 +63,7 @@ static enum status describe(void *ctx, const char *collection, uint64_t at,
                        &has_text_keys, err);
     out->lacks_text_keys = !has_text_keys;
     if (st == STATUS_OK && out->indexes.count == 0 && !has_text_keys) {
-        const struct lc_doc_find first = {self->keyspace, collection, .limit = 1,
-                                          .snapshot = snapshot};
-        uint64_t count = 0;
-        st = lc_doc_count(self->client, &first, self->timeout_ms, &count, err);
-        if (st == STATUS_OK && count == 0) { st = refuse_unknown(self, collection, err); }
+        st = collection_check_exists(self->client, &named, snapshot, err);
     }
     if (st != STATUS_OK) { lc_indexes_free(&out->indexes); }
     return st;

@@ -69,6 +69,53 @@ class DocumentsTest(CollectionCase):
         self.sh(IMPORT + "--replace", b"id,n\n7.0,b\n", code=1, says="unlike the collection's keys")
         self.assertEqual(self.documents(), {(7,): {"n": "a"}})
 
+    def test_csv_keys_are_uuids_like_those_of_the_collection(self):
+        key = uuid.UUID(int=0xab << 100)
+        self.sh(IMPORT, lines({"key": {"uuid": str(key)}, "document": {}}))
+        text = f"id,n\n{str(key).upper()},a\n".encode()
+        self.assertIn(b"(UUIDs)", self.sh(IMPORT + "--replace", text))
+        self.assertEqual(self.documents(), {(key,): {"n": "a"}})
+        self.sh(IMPORT, b"id,n\nx,a\n", 1, "not a UUID")
+        self.sh(IMPORT + "--types id:string", b"id,n\nx,a\n")
+        self.sh(IMPORT, text, 1, "both string and UUID keys")
+        self.sh(IMPORT + """--key '[{"uuid": "{id}"}]'""", text.lower())
+        self.assertEqual(self.documents(), {(key,): {"n": "a"}, ("x",): {"n": "a"}})
+
+    def test_declared_types(self):
+        text = b'id,cents,paid,"a,b",zip\n007,90,yes,"{1,2}",01\n8,,f,,\n'
+        self.sh(IMPORT + "--types id:integer", text)
+        self.sh("lightcone doc index create $KS users by_cents cents:integer", code=1, says="--replace --types")
+        self.sh(IMPORT + "--replace --types id:integer,cents:integer --types 'a,b:int64[],paid:boolean'", text)
+        self.index("by_cents cents:integer")
+        self.assertEqual(self.documents(), {(7,): {"cents": 90, "paid": True, "a,b": [1, 2], "zip": "01"},
+                                            (8,): {"cents": None, "paid": False, "a,b": None, "zip": ""}})
+        self.renew()
+        self.sh(IMPORT + "--types id:string", b"id,n\n7,a\n")
+        for types, text, code, says in [("n:integer", b"id,n\n1,x\n", 1, 'line 2: column "n": expected an integer'),
+                                        ("id:integer", b"id,n\nx,1\n", 1, "line 2: the key: expected an integer"),
+                                        ("m:integer", b"id,n\n1,1\n", 1, 'no column "m"'),
+                                        ("id:boolean", b"id,n\n1,1\n", 1, "must be string, integer or int64"),
+                                        ("id:integer --key 'a{id}'", b"id,n\n1,1\n", 1, "template"),
+                                        ("n:integer", b'{"id": 1, "n": "1"}', 1, "only to columns"),
+                                        ("n:int", b"", 2, "expected COLUMN:TYPE"),
+                                        ("n:integer,n:number", b"", 2, "twice")]:
+            with self.subTest(types=types):
+                self.sh(IMPORT + "--types " + types, text, code, says)
+        self.sh("lightcone kv import $KS - --types n:integer", b"", 2, "requires --collection")
+        self.assertEqual(self.documents(), {("7",): {"n": "a"}})
+
+    def test_a_misspelled_collection_is_noticed(self):
+        self.sh(IMPORT, b"id,n\n1,a\n")
+        backup = self.sh("lightcone kv export $KS backup.jsonl --collection users; cat backup.jsonl")
+        says = '"usres" has no documents and no indexes.*users'
+        self.sh("lightcone kv export $KS backup.jsonl --collection usres", code=1, says=says)
+        self.assertEqual(self.sh("cat backup.jsonl"), backup)
+        self.assertEqual(self.sh("lightcone doc count $KS usres", says=says), b"0\n")
+        self.assertEqual(self.sh("lightcone doc find $KS usres", says=says), b"")
+        self.index("by_n n:integer", collection="fresh")
+        self.assertEqual(self.sh("lightcone kv export $KS --collection fresh 2>&1; lightcone doc count $KS fresh 2>&1"), b"0\n")
+        self.assertEqual(self.sh("lightcone doc find $KS users --above 1 2>&1"), b"")
+
     def test_keys_come_from_a_field_or_a_template(self):
         for options, text, expected in [
                 ("", b'{\n "id": "7"\n}', {("7",): {"id": "7"}}),
