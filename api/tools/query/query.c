@@ -125,6 +125,7 @@ static enum status add_table(struct query *self, const char *name, uint64_t at) 
     struct query_table *table = query__table_create(self, name, found.indexes);
     // A stored UNION takes the affinity of its first part, which would turn another's '007' into 7.
     table->has_numeric_keys = found.lacks_text_keys && !self->has_nested_compound;
+    self->has_integer_table |= found.lacks_text_keys;
     LL_PREPEND(self->tables, table);
     self->report->snapshot = max_u64(self->report->snapshot, found.indexes.snapshot);
     const int code = sqlite3_create_module(self->db, table->name, &query__module, table);

@@ -6,6 +6,8 @@
 #include "api/tools/query/query_internal.h"
 #include "txn/collection/collection_rejection.h"
 
+#include <ctype.h>
+
 enum { DATE_SIZE = 10 };
 
 static void return_time(sqlite3_context *context, int64_t us, const char *zone) {
@@ -97,6 +99,67 @@ static void as_ordered_number(sqlite3_context *context, int count, sqlite3_value
     return_number(context, arguments[0], true);
 }
 
+// For a comparison with an integer in quotes.
+static void as_digits(sqlite3_context *context, int count, sqlite3_value **arguments) {
+    (void)count;
+    const struct query_value value = query__value_of_sql(arguments[0]);
+    const sqlite3_int64 whole = value.kind == QUERY_INTEGER || value.kind == QUERY_REAL
+                                    ? sqlite3_value_int64(arguments[0])
+                                    : 0;
+    if (value.kind != QUERY_INTEGER && (value.kind != QUERY_REAL || value.real != (double)whole)) {
+        sqlite3_result_value(context, arguments[0]);
+        return;
+    }
+    char text[TEXT_SIZE];
+    (void)snprintf(text, sizeof(text), "%lld", whole);
+    query__value_return(context,
+                        &(struct query_value){QUERY_TEXT, .bytes = slice_from_string(text)});
+}
+
+static void no_number(sqlite3_context *context, int count, sqlite3_value **arguments) {
+    (void)count;
+    const int type = sqlite3_value_type(arguments[0]);
+    if (type == SQLITE_INTEGER || type == SQLITE_FLOAT) {
+        refuse(context, arguments[0], "number in quotes",
+               "remove the quotes, or compare as text with CAST(FIELD AS TEXT)");
+    } else {
+        sqlite3_result_value(context, arguments[0]);
+    }
+}
+
+static void no_digits(sqlite3_context *context, int count, sqlite3_value **arguments) {
+    (void)count;
+    const struct query_value value = query__value_of_sql(arguments[0]);
+    if (value.kind == QUERY_TEXT && query__spells_number(value.bytes)) {
+        (void)query__fail(
+            sqlite3_user_data(context), STATUS_INVALID_ARGUMENT,
+            "write CAST(FIELD AS INTEGER) to match integer keys, "
+            "or CAST(FIELD AS TEXT) to keep the text",
+            "with UNION, EXCEPT or INTERSECT, the text '%s' would not match an integer key",
+            collection_show(value.bytes).text);
+        sqlite3_result_error(context, "type mismatch", -1);
+    } else {
+        sqlite3_result_value(context, arguments[0]);
+    }
+}
+
+bool query__spells_number(struct slice text) {
+    text = text_trim(text);
+    size_t digits = 0;
+    size_t points = 0;
+    for (size_t i = text.size > 0 && (text.data[0] == '-' || text.data[0] == '+'); i < text.size;
+         i++) {
+        if (text.data[i] == '.') {
+            points++;
+        } else if (isdigit(text.data[i])) {
+            digits++;
+        } else {
+            return false;
+        }
+    }
+    return digits > 0 && points <= 1;
+}
+
 int query__convert_register(struct query *self) {
     static const struct {
         const char *name;
@@ -105,7 +168,10 @@ int query__convert_register(struct query *self) {
                      {QUERY_AS_ORDERED_TIME, as_ordered_time},
                      {QUERY_AS_UTC, as_utc},
                      {QUERY_AS_NUMBER, as_number},
-                     {QUERY_AS_ORDERED_NUMBER, as_ordered_number}};
+                     {QUERY_AS_ORDERED_NUMBER, as_ordered_number},
+                     {QUERY_AS_DIGITS, as_digits},
+                     {QUERY_NO_NUMBER, no_number},
+                     {QUERY_NO_DIGITS, no_digits}};
     int failed = 0;
     for (size_t i = 0; i < sizeof(functions) / sizeof(functions[0]); i++) {
         failed |= sqlite3_create_function(self->db, functions[i].name, 1,

@@ -28,6 +28,7 @@ struct query {
     uint64_t flushed_ns;
     bool has_collated_in;
     bool has_nested_compound;
+    bool has_integer_table;          // a collection without string keys
     size_t cache_size;               // in bytes
     struct query_cursor *last_read;  // the cursor that SQLite took a column from last
 };
@@ -101,8 +102,13 @@ bool query__rewrite(const struct query *query, const char *sql, struct buf *out)
 #define QUERY_AS_UTC            "lightcone_utc"
 #define QUERY_AS_NUMBER         "lightcone_number"
 #define QUERY_AS_ORDERED_NUMBER "lightcone_ordered_number"
+#define QUERY_AS_DIGITS         "lightcone_digits"
+#define QUERY_NO_NUMBER         "lightcone_no_number"
+#define QUERY_NO_DIGITS         "lightcone_no_digits"
 
 // Returns nonzero if SQLite fails.
+// Whether the text is digits, with an optional sign and decimal point.
+bool query__spells_number(struct slice text);
 int query__convert_register(struct query *self);
 
 // --- query_table.c: the columns of a collection

@@ -42,6 +42,8 @@ struct rewriter {
     const struct query_token *tokens;
     struct marks *marks;
     bool has_changed;
+    bool guards_comparisons;  // integer keys have no affinity
+    uint32_t guarded_depth;   // from which on result columns may meet such keys
 };
 
 static void wrap(struct rewriter *self, const struct operand *operand, const char *function) {
@@ -274,6 +276,168 @@ static void convert_number(struct rewriter *self, const struct query_token *star
     }
 }
 
+// --- Numbers in quotes
+
+// Returns the content of a string literal or of a parameter in JSON quotes, or nothing.
+static struct slice quoted_text(const struct query *query, const struct query_token *it) {
+    if (it->kind == QUERY_TOKEN_STRING) {
+        return query__token_is(it + 1, "|") ? SLICE_EMPTY : it->text;
+    }
+    const struct slice json =
+        is_parameter(it) ? json_scan_value(parameter_value(query, it[1].text)) : SLICE_EMPTY;
+    return json_kind_of(json) == JSON_KIND_STRING ? slice_make(json.data + 1, json.size - 2)
+                                                  : SLICE_EMPTY;
+}
+
+// Returns the function for a field that is compared with this, or else `fallback`.
+static const char *function_for(const struct query *query, const struct query_token *it,
+                                bool is_ordered, const char *fallback) {
+    const struct slice text = quoted_text(query, it);
+    if (text.data == NULL || !query__spells_number(text)) { return fallback; }
+    const bool is_fraction = memchr(text.data, '.', text.size) != NULL;
+    return is_ordered || is_fraction ? QUERY_NO_NUMBER : QUERY_AS_DIGITS;
+}
+
+// Returns the opening parenthesis of an IN that begins here, or NULL.
+static const struct query_token *skip_in(const struct query_token *it) {
+    it += query__token_is(it, "NOT");
+    return query__token_is(it, "IN") && query__token_is(it + 1, "(") ? it + 1 : NULL;
+}
+
+// The JSON number 7 would never equal '7', and would be less than any text.
+static void convert_quoted(struct rewriter *self, const struct query_token *start) {
+    const struct query *query = self->query;
+    struct operand operands[OPERANDS_MAX];
+    if (!read_operand(query, start, &operands[0])) { return; }
+    const struct query_token *open = skip_in(operands[0].end);
+    const char *function = NULL;
+    if (open != NULL && !query__token_is(open + 1, "SELECT")) {
+        for (const struct query_token *it = open, *end = skip_parentheses(open); it < end; it++) {
+            if (it != open && (it->depth != open->depth + 1 || !query__token_is(it, ","))) {
+                continue;
+            }
+            if (skip_number(query, it + 1) != NULL) { return; }
+            if (function == NULL || strcmp(function, QUERY_AS_DIGITS) == 0) {
+                function = function_for(query, it + 1, false, function);
+            }
+        }
+        if (function != NULL && is_field(&operands[0])) { wrap(self, &operands[0], function); }
+        return;
+    }
+    const size_t count = read_comparison(query, start, operands);
+    for (size_t i = 0; i < count && i < 2; i++) {
+        function = function_for(query, operands[1 - i].start, is_ordering(operands[0].end), NULL);
+        if (function != NULL && is_field(&operands[i])) { wrap(self, &operands[i], function); }
+    }
+}
+
+// --- Integer keys in compound statements
+
+// Whether it is `key`, or the statement has `key AS name`.
+static bool is_key(const struct rewriter *self, const struct operand *operand) {
+    const struct query_token *last = operand->end - 1;
+    if (operand->role == ROLE_FIELD ||
+        (last->kind != QUERY_TOKEN_WORD && last->kind != QUERY_TOKEN_NAME)) {
+        return false;
+    }
+    if (text_is_named(last->text, "key")) { return true; }
+    for (const struct query_token *it = self->tokens + 1; it->kind != QUERY_TOKEN_END; it++) {
+        if (query__token_is(it, "key") && query__token_is(it + 1, "AS") &&
+            slice_equal(it[2].text, last->text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_constant(const struct query *query, const struct operand *operand) {
+    return operand->start->kind == QUERY_TOKEN_STRING || is_parameter(operand->start) ||
+           skip_number(query, operand->start) != NULL;
+}
+
+// A column of a subquery may be a key under any name.
+static bool may_miss_key(const struct rewriter *self, const struct operand *operand,
+                         const struct operand *other) {
+    if (query__token_is(operand->start, "CAST") ||
+        skip_number(self->query, operand->start) != NULL || is_key(self, operand)) {
+        return false;
+    }
+    if (is_key(self, other)) {
+        return operand->role != ROLE_OTHER_COLUMN && operand->role != ROLE_TIME_COLUMN;
+    }
+    return other->role == ROLE_OTHER && !is_constant(self->query, other) &&
+           !query__token_is(other->start, "CAST") && is_field(operand) && !is_field(other);
+}
+
+static bool is_result_column(const struct operand *operand) {
+    const struct query_token *it = operand->start - 1;
+    const struct query_token *end = operand->end;
+    if (!QUERY_TOKEN_IN(it, ",", "SELECT", "DISTINCT") || !follows_expression(end) ||
+        QUERY_TOKEN_IN(end, "IS", "IN", "NOT", "LIKE", "BETWEEN")) {
+        return false;
+    }
+    const uint32_t depth = operand->start->depth;
+    while (it->kind != QUERY_TOKEN_END && it->depth >= depth &&
+           (it->depth > depth || !QUERY_TOKEN_IN(it, "SELECT", "FROM"))) {
+        it--;
+    }
+    return query__token_is(it, "SELECT");
+}
+
+// Keys have no affinity there (see query.c), so text that may be compared with one must not spell
+// a number.
+static void guard_keys(struct rewriter *self, const struct query_token *start) {
+    struct operand operands[OPERANDS_MAX];
+    if (!read_operand(self->query, start, &operands[0])) { return; }
+    if (start->depth >= self->guarded_depth && operands[0].role == ROLE_FIELD &&
+        is_result_column(&operands[0])) {
+        wrap(self, &operands[0], QUERY_NO_DIGITS);
+    }
+    if (!self->guards_comparisons) { return; }
+    const struct query_token *open = skip_in(operands[0].end);
+    if (open != NULL && QUERY_TOKEN_IN(open + 1, "SELECT", "WITH")) {
+        if (is_field(&operands[0])) { wrap(self, &operands[0], QUERY_NO_DIGITS); }
+    } else if (open != NULL && is_key(self, &operands[0])) {
+        for (const struct query_token *it = open, *end = skip_parentheses(open); it < end; it++) {
+            if (QUERY_TOKEN_IN(it, "(", ",") &&
+                query__spells_number(quoted_text(self->query, it + 1)) &&
+                read_operand(self->query, it + 1, &operands[1])) {
+                wrap(self, &operands[1], QUERY_NO_DIGITS);
+            }
+        }
+    } else if (read_comparison(self->query, start, operands) == 2) {
+        for (size_t i = 0; i < 2; i++) {
+            if (may_miss_key(self, &operands[i], &operands[1 - i])) {
+                wrap(self, &operands[i], QUERY_NO_DIGITS);
+            }
+        }
+    }
+}
+
+// EXCEPT and INTERSECT compare result columns without any affinity. IN and USING do so with those
+// of subqueries.
+static void choose_guards(struct rewriter *self) {
+    bool names_key = false;
+    bool compares_rows = false;
+    bool compares_subquery = false;
+    for (const struct query_token *it = self->tokens + 1; it->kind != QUERY_TOKEN_END; it++) {
+        names_key |= it->kind != QUERY_TOKEN_STRING && text_is_named(it->text, "key");
+        compares_rows |= QUERY_TOKEN_IN(it, "EXCEPT", "INTERSECT");
+        compares_subquery |=
+            QUERY_TOKEN_IN(it, "USING", "NATURAL") ||
+            (query__token_is(it, "IN") &&
+             (!query__token_is(it + 1, "(") || QUERY_TOKEN_IN(it + 2, "SELECT", "WITH")));
+    }
+    self->guarded_depth = UINT32_MAX;
+    if (!names_key || !self->query->has_integer_table) { return; }
+    self->guards_comparisons = self->query->has_nested_compound;
+    if (compares_rows) {
+        self->guarded_depth = 0;
+    } else if (self->guards_comparisons && compares_subquery) {
+        self->guarded_depth = 1;
+    }
+}
+
 // --- Date functions
 
 // They return NULL for some of the spellings that an index accepts, such as the zone +01.
@@ -313,11 +477,14 @@ bool query__rewrite(const struct query *query, const char *sql, struct buf *out)
         count++;
     }
     struct marks *marks = mem_alloc_array(count, sizeof(*marks));
-    struct rewriter rewriter = {query, tokens, marks, false};
+    struct rewriter rewriter = {query, tokens, marks, .has_changed = false};
+    choose_guards(&rewriter);
     for (size_t at = 1; at < count; at++) {
         if (precedes_expression(&tokens[at - 1])) {
             convert_times(&rewriter, &tokens[at]);
             convert_number(&rewriter, &tokens[at]);
+            convert_quoted(&rewriter, &tokens[at]);
+            guard_keys(&rewriter, &tokens[at]);
         }
         convert_argument(&rewriter, &tokens[at]);
         text_add(out, slice_make(sql, (size_t)(edge(&tokens[at], false) - sql)));

@@ -71,6 +71,27 @@ class CommandTest(QueryCase):
         both = "WITH a AS MATERIALIZED (SELECT key FROM customers WHERE key = 1 UNION ALL SELECT '007') SELECT key FROM a"
         self.assertEqual(self.query(both).rows, [[1], ["007"]])
 
+    def test_text_never_misses_integer_keys_silently_in_a_compound(self):
+        self.fill("c", {7: {}, 8: {}})
+        self.fill("p", {"a": {"c": "7", "n": 7, "zip": "007"}})
+        keys = "(SELECT key FROM c UNION SELECT key FROM c)"
+        for sql in (f"SELECT u.key FROM p JOIN {keys} u ON u.key = FIELD",
+                    "WITH x AS (SELECT 1 UNION SELECT 1) SELECT c.key FROM x, p JOIN c ON FIELD = c.key",
+                    f"WITH u(id) AS {keys} SELECT id FROM p JOIN u ON id = FIELD",
+                    "WITH u(id) AS (SELECT FIELD FROM p UNION SELECT NULL) SELECT key FROM c JOIN u ON id = key",
+                    "SELECT 7 FROM p WHERE FIELD IN (SELECT key FROM c EXCEPT SELECT 8)",
+                    "SELECT key FROM c WHERE key IN (SELECT FIELD FROM p UNION SELECT 9)",
+                    f"SELECT key FROM {keys} JOIN (SELECT FIELD AS key FROM p) USING (key)",
+                    "SELECT key FROM c INTERSECT SELECT FIELD FROM p"):
+            with self.subTest(sql=sql):
+                done = subprocess.run(self.command(sql.replace("FIELD", "p.doc->>'c'")), capture_output=True, text=True, check=False)
+                self.assertEqual(done.returncode, 1, done.stdout)
+                self.assertIn("CAST(FIELD AS INTEGER)", done.stderr)
+                for field in "CAST(p.doc->>'c' AS INTEGER)", "p.doc->>'n'":
+                    self.assertEqual(self.query(sql.replace("FIELD", field)).rows, [[7]])
+        shown = "SELECT * FROM (SELECT key, doc->>'zip' AS zip FROM p UNION ALL SELECT key, NULL FROM c) WHERE zip = '007'"
+        self.assertEqual(self.query(shown).rows, [["a", "007"]])
+
     def test_formats_and_standard_input(self):
         self.index("t", "n", {"n": "int64"})
         documents = {1: {"n": 2**63 - 1, "text": 'a,"b"\n\x1b', "huge": 10**30}, "1": {"text": "=1+1"}, ("eu", 1): {"text": "[]"}}

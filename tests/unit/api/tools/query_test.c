@@ -370,6 +370,9 @@ TEST(test_fields_that_spell_numbers_compare_as_numbers) {
         {"j->>'v' = 9007199254740993", "4\n"},
         {"j->>'v' = 9007199254740992", "\n"},
         {"j->>'v' = '90'", "0\n"},
+        {"j->>'v' = '2000'", "3\n"},
+        {"'2000' <> v", "0124\n"},
+        {"j->>'v' IN ('x', '90', '2000')", "03\n"},
         {"j->>'v' = 9 || 0", "0\n"},
         {"coalesce(j->>'v', 0) < 100", "05\n"},
         {"k = 0 AND strftime('%H', '2027-01-08 08:00') < 9", "0\n"},
@@ -383,6 +386,9 @@ TEST(test_fields_that_spell_numbers_compare_as_numbers) {
     }
     assert_string_equal(run(over("\"n/a\",5", "j->>'v' = 5")), "1\n");
     assert_refused(over("\"1,234\"", "j->>'v' > 5"), "'1,234' with a number");
+    assert_string_equal(run(over("7.0,7.5,\"07\"", "j->>'v' = '7'")), "0\n");
+    assert_refused(over("7.5", "j->>'v' = '7.50'"), "number in quotes");
+    assert_refused(over("8", "j->>'v' > '7'"), "number in quotes");
 }
 
 TEST(test_fields_are_ordered_as_times_or_refused) {
