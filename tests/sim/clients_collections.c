@@ -538,16 +538,18 @@ void sim_collections_finish(struct sim_world *world) {
     struct sim_collections *self = world->collections;
     if (self == NULL || !sim_await(world, is_idle, "collection calls ended")) { return; }
     self->final_tasks = world->plan.keeps_version ? old_tasks : tasks;
-    self->final_count = (uint32_t)((world->plan.keeps_version ? sizeof(old_tasks) : sizeof(tasks)) /
-                                   sizeof(tasks[0]));
+    const size_t count =
+        (world->plan.keeps_version ? sizeof(old_tasks) : sizeof(tasks)) / sizeof(tasks[0]);
+    const struct sim_wait wait = {"a collection task succeeded", is_idle, .under_load = true,
+                                  .progress = count_final_steps};
     struct sim_collection_client *client = &self->clients[0];
-    client->has_succeeded = false;
-    client->steps = 0;
     client->actor.budget_ns = SIM_FINAL_BUDGET_NS;
-    sim_actor_start(&client->actor);
-    (void)sim_await_with(world,
-                         (struct sim_wait){"each collection task succeeded", is_idle,
-                                           .under_load = true, .progress = count_final_steps});
+    do {
+        self->final_count++;
+        client->has_succeeded = false;
+        client->steps = 0;
+        sim_actor_start(&client->actor);
+    } while (sim_await_with(world, wait) && self->final_count < count);
 }
 
 // --- The audit
