@@ -91,9 +91,7 @@ static void print_report(const struct sim_plan *plan, const struct sim_run_repor
     (void)printf("hash %016" PRIx64 ", entries compared %" PRIu64 ", digests compared %" PRIu64
                  "\n",
                  report->result.hash, report->result.applied, report->result.digests);
-    if (sim_splits_path_missed(totals.split_paths) == NULL) {
-        (void)printf("seed %" PRIu64 " takes all rare paths of a split\n", plan->seed);
-    }
+    sim_splits_print_paths(plan->seed, totals.split_paths);
 }
 
 static void print_faults(uint64_t mask) {

@@ -9,6 +9,7 @@
 #include "tests/sim/world.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #define MS UINT64_C(1000000)
@@ -165,6 +166,13 @@ uint32_t sim_splits_paths_reached(void) {
         reached |= (uint32_t)(mark_count(paths[i]) > 0) << i;
     }
     return reached;
+}
+
+void sim_splits_print_paths(uint64_t seed, uint32_t reached) {
+    for (uint32_t i = 0; i < PATH_COUNT; i++) {
+        if ((reached >> i & 1) == 0) { continue; }
+        (void)printf("seed %" PRIu64 " takes the rare path %s\n", seed, paths[i]);
+    }
 }
 
 const char *sim_splits_path_missed(uint32_t reached) {

@@ -32,5 +32,6 @@ bool sim_splits_are_settled(const struct sim_world *world);
 
 // Returns a bit for each rare path of a split that this process has taken.
 uint32_t sim_splits_paths_reached(void);
+void sim_splits_print_paths(uint64_t seed, uint32_t reached);
 // Returns the mark of a rare path whose bit is missing, or NULL.
 const char *sim_splits_path_missed(uint32_t reached);
