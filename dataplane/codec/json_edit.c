@@ -4,6 +4,7 @@
 #include "dataplane/codec/json_edit.h"
 
 #include "dataplane/base/array.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/codec/json_internal.h"
 #include "dataplane/codec/json_number.h"
 
@@ -100,6 +101,7 @@ static const uint8_t *merge_existing(struct output *out, struct slice target,
         struct member *change = members_find(changes, name);
         if (change != NULL) { change->in_target = value.data; }
     }
+    ASSERT(target.data != NULL);
     const uint8_t *from = target.data + 1;
     bool is_first = true;
     for (struct slice rest = target; json__next_member(&out->target, &rest, &name, &value);

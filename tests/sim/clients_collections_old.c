@@ -226,7 +226,7 @@ static void on_entries(struct sim_collection_client *self, const struct collecti
 }
 
 static void read_entries(struct sim_collection_client *self) {
-    struct slice keys[MODEL_DOCUMENTS + 1];
+    struct slice keys[MODEL_DOCUMENTS + 1] = {0};
     for (uint32_t i = 0; i < self->old.key_count; i++) {
         keys[i] = sim_collection_key(self, self->old.keys[i]);
     }

@@ -131,8 +131,9 @@ TEST(test_schema_the_number_of_indexes_is_limited) {
     assert_true(collection_definition_matches(&definition, &schema->indexes[0]));
     field.type = S("string[]");
     assert_false(collection_definition_matches(&definition, &schema->indexes[0]));
-    for (uint8_t i = 1; i < COLLECTION_INDEXES_MAX; i++) {
-        definition.name = slice_make(&i, 1);
+    for (uint32_t i = 1; i < COLLECTION_INDEXES_MAX; i++) {
+        const uint8_t name = (uint8_t)i;
+        definition.name = slice_make(&name, 1);
         assert_int_equal(collection_schema_add(schema, &definition, &next, NULL), STATUS_OK);
         collection_schema_unref(schema);
         schema = next;
