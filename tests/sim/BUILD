@@ -168,6 +168,7 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "schema_change_test",
     srcs = ["schema_change_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
     deps = [
         "//tests/unit/txn/collection:collection_fixture",
         "//txn/gateway",

@@ -18,6 +18,7 @@ lightcone_cc_library(
 [lightcone_cc_test(
     name = name,
     srcs = [name + ".c"],
+    visibility = ["//tests/mutants:__pkg__"],
     deps = [
         ":collection_fixture",
         "//dataplane/base",
