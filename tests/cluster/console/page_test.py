@@ -286,10 +286,14 @@ class OtherClustersTest(PageCase):
         request.mutations.extend(put_request("shop", b"\xff", b"v").mutations)
         self.open(cluster.addresses)
         browser.shows("[data-keyspace=shop] .crossing", "^–$")
-        for _ in range(200):
-            request.txn_id = os.urandom(16)
-            cluster.nodes[0].data_service.Commit(request, timeout=30)
-        browser.shows("[data-keyspace=shop] .crossing", "^100%$")
+
+        # The page counts only the commits after its first sample, which it may not have taken yet.
+        def is_shown_after_more_commits():
+            for _ in range(200):
+                request.txn_id = os.urandom(16)
+                cluster.nodes[0].data_service.Commit(request, timeout=30)
+            return browser.texts("[data-keyspace=shop] .crossing") == ["100%"]
+        wait(is_shown_after_more_commits, 90, "the share of cross-shard commits")
 
     def test_the_placement_names_read_regions_and_the_read_age(self) -> None:
         cluster = self.enterContext(Cluster(1)).found()
