@@ -301,7 +301,7 @@ static bool may_be_upgraded(void *ctx) {
 
 static void create_collections(struct node_core *self) {
     enum { SCHEMA_CACHE_DIVISOR = 32 };
-    const uint64_t pool_size = memory_share(MEMORY_TRANSACTIONS, self->config.memory_mb);
+    const uint64_t pool_size = memory_share(MEMORY_COLLECTIONS, self->config.memory_mb);
     self->lane.collections = collection_create(
         &(struct collection_config){.env = self->config.env,
                                     .hlc = &self->hlc,

@@ -4,6 +4,7 @@
 #include "dataplane/base/memory_shares.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
+#include "txn/collection/collection.h"
 #include "txn/gateway/gateway_rate.h"
 
 // --- Memory
@@ -55,6 +56,7 @@ void node_memory_publish(struct node_core *core) {
     set_used(MEMORY_SNAPSHOTS, usage.snapshot_size);
     set_used(MEMORY_CHANGES, changes_memory_size(node_core_changes(core)));
     set_used(MEMORY_OUTBOX, dispatch_memory_size(node_core_dispatch(core)));
+    set_used(MEMORY_COLLECTIONS, collection_memory_size(node_core_collections(core)));
     set_used(MEMORY_HOMES, homes.sending_size + homes.receiving_size);
 }
 

@@ -12,7 +12,7 @@
 
 // The owner, its label in the metrics, and its MiB out of MEMORY_TABLE_MB.
 #define MEMORY_SHARES(X)                \
-    X(BASE, "base", 64)                 \
+    X(BASE, "base", 60)                 \
     X(BLOCK_CACHE, "block_cache", 64)   \
     X(MEMTABLES, "memtables", 92)       \
     X(LOG_INDEX, "log_index", 16)       \
@@ -21,15 +21,16 @@
     X(PROPOSALS, "proposals", 32)       \
     X(PEERS, "peers", 20)               \
     X(SNAPSHOTS, "snapshots", 12)       \
-    X(OUTBOX, "outbox", 24)             \
-    X(CHANGES, "changes", 16)           \
+    X(OUTBOX, "outbox", 12)             \
+    X(CHANGES, "changes", 12)           \
     X(HOMES, "homes", 8)                \
     X(REQUESTS, "requests", 24)         \
     X(REPLIES, "replies", 24)           \
     X(WAITING, "waiting", 19)           \
     X(TRANSACTIONS, "transactions", 32) \
+    X(COLLECTIONS, "collections", 24)   \
     X(LOCKS, "locks", 20)               \
-    X(WATCHES, "watches", 12)
+    X(WATCHES, "watches", 8)
 
 // Shares stop growing at the maximum, because a high limit may be shared with other processes.
 enum {

@@ -73,6 +73,10 @@ void collection_destroy(struct collection_service *self) {
     mem_free(self);
 }
 
+uint64_t collection_memory_size(const struct collection_service *self) {
+    return self->memory.used;
+}
+
 uint64_t collection_deadline_ns(const struct collection_service *self) {
     return timers_deadline_ns(&self->timers);
 }

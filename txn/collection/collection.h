@@ -38,6 +38,8 @@ struct collection_config {
 struct collection_service *collection_create(const struct collection_config *config);
 // Cancels all calls. Call it before gateway_destroy.
 void collection_destroy(struct collection_service *self);
+// Returns the bytes that running calls hold in the pool. The schema cache is not counted.
+uint64_t collection_memory_size(const struct collection_service *self);
 // Returns when collection_on_time is due; UINT64_MAX = never. Only backoffs, yields and waits for
 // another call use it. Any other step runs as soon as the gateway answers.
 uint64_t collection_deadline_ns(const struct collection_service *self);

@@ -76,7 +76,8 @@ class FloodCase(unittest.TestCase):
 
     def check_memory(self, node):
         check_peak(self, node, LIMIT_MB)
-        names = [f'memory_used_bytes{{owner="{owner}"}}' for owner in ("requests", "replies", "waiting", "transactions", "locks", "watches")]
+        owners = "requests", "replies", "waiting", "transactions", "collections", "locks", "watches"
+        names = [f'memory_used_bytes{{owner="{owner}"}}' for owner in owners]
         wait(lambda: not any(map(series(node).get, names)), TIMEOUT, "empty pools")
 
     def large_puts(self):

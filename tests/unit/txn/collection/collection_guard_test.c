@@ -226,6 +226,17 @@ TEST(test_a_full_transaction_is_not_refused_for_the_guesses_of_the_guard) {
     expect_end(wait_for(start_commit(1, 0, commit)), STATUS_OK, "");
 }
 
+TEST(test_the_memory_of_a_commit_is_counted_until_it_ends) {
+    const struct collection_service *service = node_core_collections(fleet->nodes[2].core);
+    const struct command_mutation ann = put(doc_key("ann"), json("{}"));
+    struct request *request =
+        start_commit(2, 0, (struct command_commit){.mutation_count = 1, .mutations = &ann});
+    assert_int_not_equal(collection_memory_size(service), 0);
+    expect_end(wait_for(request), STATUS_OK, "");
+    fleet_run(fleet, SECOND);
+    assert_int_equal(collection_memory_size(service), 0);
+}
+
 static void with_little_memory(struct node_core_config *config) {
     config->memory_mb = 512;
 }
