@@ -20,6 +20,7 @@ lightcone_cc_library(
         "//api/homes:home_lookup",
         "//api/http",
         "//api/node",
+        "//api/node:config",
         "//api/proto:services_descriptor",
         "//api/rpc",
         "//api/stream",
@@ -58,6 +59,17 @@ lightcone_cc_library(
     ],
 )
 
+lightcone_cc_library(
+    name = "host_share",
+    srcs = ["host_share.c"],
+    hdrs = ["host_share.h"],
+    visibility = ["//tests/unit/api/daemon:__pkg__"],
+    deps = [
+        "//api/node:config",
+        "//dataplane/base",
+    ],
+)
+
 lightcone_cc_binary(
     name = "lightconed",
     srcs = [
@@ -75,6 +87,7 @@ lightcone_cc_binary(
     visibility = ["//visibility:public"],
     deps = [
         ":daemon",
+        ":host_share",
         ":os",
         ":process",
         "//api/diagnostics:retained_log",

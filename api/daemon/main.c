@@ -5,6 +5,7 @@
 // that what they do is ordinary code.
 
 #include "api/daemon/daemon.h"
+#include "api/daemon/host_share.h"
 #include "api/daemon/migration.h"
 #include "api/daemon/os.h"
 #include "api/daemon/process.h"
@@ -32,6 +33,7 @@ enum { EXIT_FAILED = 1, EXIT_USAGE = 2, DEV_START_MS = 10000, FILES_MIN = 128 };
 
 struct arguments {
     char *config;
+    char *instance;
     char **sets;  // ended by NULL
     char *data;
     char *rpc;
@@ -45,13 +47,15 @@ struct arguments {
 };
 
 static const char USAGE[] =
-    "usage: lightconed --config node.yaml [--set KEY=VALUE]... [--pollers N]\n"
+    "usage: lightconed --config node.yaml [--instance NAME] [--set KEY=VALUE]... [--pollers N]\n"
     "       lightconed dev [--data DIR] [--rpc HOST:PORT] [--peer HOST:PORT] [--http HOST:PORT]\n"
     "                      [--set KEY=VALUE]...\n"
     "       lightconed migrate DATA_DIR\n"
     "       lightconed --version\n\n"
     "Runs one node of a Lightcone cluster.\n\n"
     "  --config FILE     configuration file; optional if --set is used\n"
+    "  --instance NAME   run a further node on this host: a number from 2 to nodes_per_host,\n"
+    "                    or the NAME of a file node-NAME.yaml beside the configuration file\n"
     "  --set KEY=VALUE   set a configuration key, overriding the file\n"
     "  --pollers N       number of threads that serve clients\n"
     "  --unsafe-rebuild-log\n"
@@ -87,6 +91,7 @@ static int parse(int argc, const char **argv, struct arguments *out) {
     int help = 0;
     struct poptOption options[] = {
         {"config", 'c', POPT_ARG_STRING, &out->config, 0, "configuration file", "FILE"},
+        {"instance", 0, POPT_ARG_STRING, &out->instance, 0, "a further node on this host", "NAME"},
         {"set", 0, POPT_ARG_ARGV, &out->sets, 0, "set a configuration key", "KEY=VALUE"},
         {"data", 'd', POPT_ARG_STRING, &out->data, 0, "data directory (dev)", "DIR"},
         {"rpc", 0, POPT_ARG_STRING, &out->rpc, 0, "client address (dev)", "HOST:PORT"},
@@ -120,6 +125,9 @@ static int parse(int argc, const char **argv, struct arguments *out) {
     }
     if (result == 0 && out->dev && out->config != NULL) {
         result = usage("--config cannot be used with dev", NULL);
+    }
+    if (result == 0 && out->dev && out->instance != NULL) {
+        result = usage("--instance cannot be used with dev", NULL);
     }
     _Static_assert(RPC_POLLERS_MAX == 8, "the message names the limit");
     if (result == 0 && out->pollers > RPC_POLLERS_MAX) {
@@ -249,7 +257,8 @@ static void announce(const struct node_config *config, const struct daemon *daem
 }
 
 static struct node_config_source source_of(const struct arguments *arguments) {
-    return (struct node_config_source){arguments->config, (const char *const *)arguments->sets};
+    return (struct node_config_source){arguments->config, (const char *const *)arguments->sets,
+                                       arguments->instance};
 }
 
 static int fail(const struct err *err) {
@@ -283,6 +292,22 @@ static void close_retained_log(struct retained_log *log, const char *failure) {
     retained_log_destroy(log);
 }
 
+static bool is_new_node(const struct node_config *config) {
+    char path[sizeof(config->data_dir) + sizeof("/" IDENTITY_FILE)];
+    (void)snprintf(path, sizeof(path), "%s/" IDENTITY_FILE, config->data_dir);
+    return access(path, F_OK) != 0 && errno == ENOENT;
+}
+
+// A node that has data must still start. One that has not asked for a share takes what there is.
+static enum status claim_share(struct host_share *share, const struct node_config *config,
+                               const struct settings *settings, struct err *err) {
+    const enum status st = host_share_claim(share, getenv("LIGHTCONE_SHARES"), settings->effective,
+                                            host_share_physical_mb(), err);
+    if (st == STATUS_OK || (is_new_node(config) && node_config_states_share(config))) { return st; }
+    LOG_WARN("daemon.memory_overcommitted", LOG_STR("why", err->message));
+    return STATUS_OK;
+}
+
 static int run(const struct arguments *arguments, struct node_config *config, bool temporary) {
     watch_block_signals();
     struct retained_log *retained_log = open_retained_log(config);
@@ -314,6 +339,8 @@ static int run(const struct arguments *arguments, struct node_config *config, bo
     enum status st = certificates_open(&certificates, config, &err);
     options.node.tls = certificates.node.keeper;
     options.etcd.tls = certificates.etcd.keeper;
+    struct host_share share = {-1};
+    if (st == STATUS_OK) { st = claim_share(&share, config, &settings, &err); }
     if (st == STATUS_OK) { st = daemon_start(&options, &daemon, &err); }
     if (st != STATUS_OK) { goto out; }
     settings_log_memory(&settings);
@@ -327,6 +354,7 @@ static int run(const struct arguments *arguments, struct node_config *config, bo
     (void)notify_manager("STOPPING=1");
     daemon_stop(daemon);
 out:
+    host_share_release(&share);
     certificates_close(&certificates);
     settings_deinit(&settings);
     close_retained_log(retained_log, st == STATUS_OK ? NULL : err.message);
@@ -338,12 +366,6 @@ static int remove_entry(const char *path, const struct stat *info, int kind, str
     (void)kind;
     (void)walk;
     return remove(path);
-}
-
-static bool is_new_node(const struct node_config *config) {
-    char path[sizeof(config->data_dir) + sizeof("/" IDENTITY_FILE)];
-    (void)snprintf(path, sizeof(path), "%s/" IDENTITY_FILE, config->data_dir);
-    return access(path, F_OK) != 0 && errno == ENOENT;
 }
 
 // A node that has data only warns about these mistakes, because it must still start.
@@ -401,11 +423,12 @@ int main(int argc, const char **argv) {
         free(*set);  // lint: allow allocation: made by popt
     }
     mem_free(arguments.migrate);
-    free(arguments.sets);    // lint: allow allocation: made by popt
-    free(arguments.config);  // lint: allow allocation: made by popt
-    free(arguments.data);    // lint: allow allocation: made by popt
-    free(arguments.rpc);     // lint: allow allocation: made by popt
-    free(arguments.http);    // lint: allow allocation: made by popt
-    free(arguments.peer);    // lint: allow allocation: made by popt
+    free(arguments.sets);      // lint: allow allocation: made by popt
+    free(arguments.config);    // lint: allow allocation: made by popt
+    free(arguments.instance);  // lint: allow allocation: made by popt
+    free(arguments.data);      // lint: allow allocation: made by popt
+    free(arguments.rpc);       // lint: allow allocation: made by popt
+    free(arguments.http);      // lint: allow allocation: made by popt
+    free(arguments.peer);      // lint: allow allocation: made by popt
     return code;
 }

@@ -4,6 +4,7 @@
 
 #include "api/daemon/process.h"
 #include "api/http/http.h"
+#include "api/node/config.h"
 #include "api/node/node_monitor.h"
 #include "api/rpc/admission.h"
 #include "api/rpc/setup.h"
@@ -20,7 +21,7 @@
 
 #define LOOP_SILENCE_NS_MAX UINT64_C(30000000000)
 static const char PLAIN_TEXT[] = "text/plain; charset=utf-8";
-static const char DEFAULT_ADDRESS[] = "127.0.0.1:7399";
+static const char DEFAULT_ADDRESS[] = NODE_CONFIG_HTTP_DEFAULT;
 
 struct monitor {
     struct http_server *http;  // NULL = the default address was taken

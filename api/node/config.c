@@ -394,7 +394,7 @@ enum status node_config_load(const char *path, struct node_config *out, struct e
     return node_config_gather(&(struct node_config_source){.path = path}, out, err);
 }
 
-enum status node_config_gather(const struct node_config_source *source, struct node_config *out,
+static enum status read_source(const struct node_config_source *source, struct node_config *out,
                                struct err *err) {
     const char *path = source->path;
     if (path == NULL) { return parse(SLICE_EMPTY, source, out, err); }
@@ -411,4 +411,26 @@ enum status node_config_gather(const struct node_config_source *source, struct n
     buf_deinit(&text);
     (void)close(fd);
     return st;
+}
+
+enum status node_config_gather(const struct node_config_source *source, struct node_config *out,
+                               struct err *err) {
+    if (source->instance == NULL) { return read_source(source, out, err); }
+    char path[NODE_CONFIG_PATH_SIZE_MAX];
+    if (source->path != NULL && config__find_own_file(source, path)) {
+        const enum status st =
+            read_source(&(struct node_config_source){.path = path, .sets = source->sets}, out, err);
+        if (st == STATUS_OK) { config__count_own_files(path, out); }
+        return st;
+    }
+    struct node_config config;
+    enum status st = read_source(source, &config, err);
+    if (st != STATUS_OK) { return st; }
+    st = config__derive_instance(source->instance, &config, err);
+    if (st != STATUS_OK) {
+        err_wrap(err, "instance %.*s", KEY_SHOWN_SIZE_MAX, source->instance);
+        return st;
+    }
+    *out = config;
+    return STATUS_OK;
 }

@@ -18,11 +18,13 @@ enum {
     NODE_CONFIG_PATH_SIZE_MAX = 3968,    // leaves room for the names of files inside it
     NODE_CONFIG_ADDRESS_SIZE_MAX = 256,  // as in the catalogue
     NODE_CONFIG_NAME_SIZE_MAX = 128,     // likewise
-    NODE_CONFIG_JOIN_MAX = 16,
+    NODE_CONFIG_JOIN_MAX = 64,           // every node of the largest cluster
     NODE_CONFIG_SETTINGS_MAX = 64,
     NODE_CONFIG_MEMORY_MB_MIN = 512,
     NODE_CONFIG_FILE_SIZE_MAX = 64 << 10,
 };
+
+#define NODE_CONFIG_HTTP_DEFAULT "127.0.0.1:7399"
 
 enum node_config_switch { NODE_CONFIG_AUTO, NODE_CONFIG_ON, NODE_CONFIG_OFF };
 
@@ -43,6 +45,7 @@ struct node_config {
     char region[NODE_CONFIG_NAME_SIZE_MAX];
     char zone[NODE_CONFIG_NAME_SIZE_MAX];
     char host[NODE_CONFIG_ADDRESS_SIZE_MAX];
+    uint64_t nodes_per_host;
     int32_t latitude_microdegrees;
     int32_t longitude_microdegrees;
     bool insecure;
@@ -103,12 +106,17 @@ NODISCARD enum status node_config_load(const char *path, struct node_config *out
 struct node_config_source {
     const char *path;         // NULL = no file
     const char *const *sets;  // "section.key=value", ended by NULL; NULL = none
+    // One of several nodes on the host, or NULL. It uses node-INSTANCE.yaml if that is beside
+    // `path`. Otherwise it is a number, and derives its ports and paths from the other settings.
+    const char *instance;
 };
 NODISCARD enum status node_config_gather(const struct node_config_source *source,
                                          struct node_config *out, struct err *err);
 // Applies one "section.key=value". The caller runs node_config_check afterward.
 NODISCARD enum status node_config_set(const char *text, struct node_config *config,
                                       struct err *err);
+// Returns whether nodes_per_host or limits.memory_mb is set.
+bool node_config_states_share(const struct node_config *self);
 // Returns whether a listen address stands for all interfaces.
 bool node_config_is_wildcard(const char *address);
 

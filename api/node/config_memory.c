@@ -13,7 +13,7 @@ enum {
     OPEN_CALLS_PER_MB = 10,
 };
 
-static bool is_explicit(const struct node_config *self, const uint64_t *field) {
+bool config__is_explicit(const struct node_config *self, const uint64_t *field) {
     const uint64_t offset = (uint64_t)((const char *)field - (const char *)self);
     for (uint32_t i = 0; i < CONFIG__SETTING_COUNT; i++) {
         if (CONFIG__SETTINGS[i].offset == offset) { return self->is_explicit[i]; }
@@ -22,7 +22,7 @@ static bool is_explicit(const struct node_config *self, const uint64_t *field) {
 }
 
 static void set_default(struct node_config *self, uint64_t *field, uint64_t value) {
-    if (!is_explicit(self, field)) { *field = value; }
+    if (!config__is_explicit(self, field)) { *field = value; }
 }
 
 struct node_config_memory node_config_fit_memory(struct node_config *self, uint64_t cgroup_limit) {
@@ -38,7 +38,7 @@ struct node_config_memory node_config_fit_memory(struct node_config *self, uint6
     return (struct node_config_memory){
         .limit_mb = limit_mb,
         .log_write_buffer_size = memory_share(MEMORY_LOG_INDEX, mb),
-        .open_calls_max = is_explicit(self, &self->max_inflight_calls)
+        .open_calls_max = config__is_explicit(self, &self->max_inflight_calls)
                               ? self->max_inflight_calls
                               : min_u64(self->max_inflight_calls, mb * OPEN_CALLS_PER_MB),
     };

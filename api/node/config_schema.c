@@ -57,7 +57,7 @@ const struct config__setting CONFIG__SETTINGS[] = {
     {TEXT(CONFIG__ADDRESS, "advertise.etcd_http", advertise_etcd_http), .optional = true,
      .help = "Like `advertise.rpc`, for `listen.etcd_http`."},
     {SETTING(CONFIG__JOIN, "join", join, 0, NODE_CONFIG_ADDRESS_SIZE_MAX),
-     .help = "Up to 16 peer addresses of seed nodes, used to join the cluster and to rediscover "
+     .help = "Up to 64 peer addresses of seed nodes, used to join the cluster and to rediscover "
              "unreachable peers. A host name stands for all its addresses. The list may include "
              "this node."},
     {TEXT(CONFIG__NAME, "region", region),
@@ -69,6 +69,9 @@ const struct config__setting CONFIG__SETTINGS[] = {
              "one host count as one failure domain and one clock. Defaults to `advertise.peer` "
              "without the port, so set it if nodes on one machine advertise different names or "
              "addresses, as containers do."},
+    {NUMBER("nodes_per_host", nodes_per_host, 1, 64),
+     .help = "The number of [nodes on this machine](../how-to/several-nodes.md). Each gets an "
+             "equal share of its cores and memory."},
     {SETTING(CONFIG__DEGREES, "latitude", latitude_microdegrees, 0, 90),
      .help = "The node's latitude, with at most six decimals."},
     {SETTING(CONFIG__DEGREES, "longitude", longitude_microdegrees, 0, 180),
@@ -178,6 +181,7 @@ static_assert(sizeof(CONFIG__SETTINGS) <= NODE_CONFIG_SETTINGS_MAX * sizeof(CONF
 void node_config_defaults(struct node_config *self) {
     *self = (struct node_config){.listen_peer = "127.0.0.1:7400",
                                  .listen_rpc = "127.0.0.1:7401",
+                                 .nodes_per_host = 1,
                                  .etcd_keyspace = "etcd",
                                  .etcd_version = "3.5.24",
                                  .etcd_progress_ms = 5000,

@@ -13,7 +13,7 @@
 #include "dataplane/loop/loop.h"
 #include "dataplane/transport/transport.h"
 
-enum { NODE_JOIN_MAX = 16, NODE_PATH_SIZE_MAX = 4096 };
+enum { NODE_JOIN_MAX = 64, NODE_PATH_SIZE_MAX = 4096 };
 
 struct tls_keeper;
 

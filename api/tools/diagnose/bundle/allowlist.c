@@ -37,7 +37,8 @@ static const struct rule LOG_TEXTS[] = {
     {"store.corrupt store.unreadable store.repaired", "store from"},
     {"node.disk.full node.disk.room node.suspended", "what"},
     {"node.skew.changed node.old_copy node.replica.refused node.address.doubtful replica.log_lost "
-     "replica.snapshot.send_failed apply.contradiction log.retain_failed",
+     "replica.snapshot.send_failed apply.contradiction log.retain_failed "
+     "daemon.memory_overcommitted",
      "why"},
     {"node.files.many node.old_copy node.replica.refused", "what_to_do"},
     {"transport.connected transport.disconnected transport.stranger_closed transport.corrupt "

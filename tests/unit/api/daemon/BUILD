@@ -15,3 +15,12 @@ lightcone_cc_test(
         "//tests/unit/storage/engine:scratch_dir",
     ],
 )
+
+lightcone_cc_test(
+    name = "host_share_test",
+    srcs = ["host_share_test.c"],
+    deps = [
+        "//api/daemon:host_share",
+        "//tests/unit/storage/engine:scratch_dir",
+    ],
+)

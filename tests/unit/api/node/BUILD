@@ -12,6 +12,15 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "config_instance_test",
+    srcs = ["config_instance_test.c"],
+    deps = [
+        "//api/node:config",
+        "//tests/unit/storage/engine:scratch_dir",
+    ],
+)
+
+lightcone_cc_test(
     name = "config_meaning_test",
     srcs = ["config_meaning_test.c"],
     deps = [

@@ -390,7 +390,7 @@ static void test_config_join_limit(void **state) {
     accept(whole, &config);
     assert_int_equal(config.join_count, NODE_CONFIG_JOIN_MAX);
     strncat(text, "  - h:1\n", sizeof(text) - strlen(text) - 1);
-    refuse(text, "node.yaml:19: join: at most 16 addresses are allowed");
+    refuse(text, "node.yaml:67: join: at most 64 addresses are allowed");
 }
 
 static void test_config_text_sizes(void **state) {
