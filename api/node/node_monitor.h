@@ -77,7 +77,7 @@ bool node_verdict_is_fresh(struct node *node, uint64_t asked_ns);
 // Returns whether that node is heard, over a connection that is still open.
 bool node_verdict_is_alive(struct node *node, struct node_id id);
 enum { NODE_ISOLATION_TEXT_SIZE = 192 };
-// Returns whether the node reaches neither a majority of all nodes nor a quorum of the catalog. If
+// Returns whether the node reaches neither a majority of all hosts nor a quorum of the catalog. If
 // so, writes the text of the finding.
 bool node_isolation_describe(struct node *node, char out[NODE_ISOLATION_TEXT_SIZE]);
 // Any thread. Returns the seconds until the node's certificate or its CA expires; negative

@@ -520,7 +520,7 @@ static void check_time(struct node_verdict *self, struct node *node) {
     const struct hlc_skew *skew = node_core_skew(node->core);
     if (skew->state == HLC_SKEW_DEGRADED) {
         report(self, NODE_CHECK_CLOCK, NODE_WARNING,
-               "the clock of node %" PRIu32 " is not closely synchronized with a majority of nodes",
+               "the clock of node %" PRIu32 " is not closely synchronized with a majority of hosts",
                node->self.id.v);
     }
     const struct hlc_clock *hlc = node_core_hlc(node->core);
