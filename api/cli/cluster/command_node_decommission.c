@@ -8,18 +8,19 @@ static enum cli_exit run(struct cli *cli) {
     return operation_order_nodes(
         cli, &(struct operation_order){
                  .action = LIGHTCONE__V1__NODE_ACTION__NODE_ACTION_DECOMMISSION,
+                 .host = args_text(&cli->args, "host"),
                  .plan = args_flag(&cli->args, "plan"),
                  .wait = wait,
                  .outcome = wait ? "is decommissioned and can be stopped" : "is leaving"});
 }
 
-static const struct args_option options[] = {SHARD_ORDER_PLAN_OPTION, OPERATION_WAIT_OPTION,
-                                             SHARD_ORDER_LIMIT_OPTION};
+static const struct args_option options[] = {OPERATION_HOST_OPTION, SHARD_ORDER_PLAN_OPTION,
+                                             OPERATION_WAIT_OPTION, SHARD_ORDER_LIMIT_OPTION};
 
 const struct cli_command commands_node_decommission = {
     .noun = "node",
     .verb = "decommission",
-    .operands = "NODE ...",
+    .operands = "[NODE ...]",
     .summary = "move all replicas off nodes and remove the nodes",
     .details =
         "Also works for dead nodes. List all nodes to be removed in one command so that no replica "
@@ -28,8 +29,7 @@ const struct cli_command commands_node_decommission = {
         "replica has moved.",
     .examples = "  lightcone node decommission 7 --plan\n"
                 "  lightcone node decommission 7 8 9 --wait\n",
-    .operand_min = 1,
     .operand_max = OPERATION_NODES_MAX,
-    .options = {options, 3},
+    .options = {options, 4},
     .run = run,
 };

@@ -24,7 +24,7 @@ static void describe_verdict(struct columns *out, const Lightcone__V1__NodeSkewR
     columns_cell(out, "clock", "%s: %s", admin_json_skew_state(skew->state), skew->reason);
     if (skew->majority != 0) {
         columns_cell(
-            out, "majority", "%" PRIu32 " of %" PRIu32 " nodes, within %s to %s of this node",
+            out, "majority", "%" PRIu32 " of %" PRIu32 " hosts, within %s to %s of this node",
             skew->agreeing_count, skew->node_count, text_format_offset(skew->majority_low_us, low),
             text_format_offset(skew->majority_high_us, high));
     } else {

@@ -125,25 +125,52 @@ static void print_plan(struct cli *cli, const Lightcone__V1__NodeChangeResponse 
     (void)fflush(cli->out);
 }
 
-enum cli_exit operation_order_nodes(struct cli *cli, const struct operation_order *order) {
-    uint32_t nodes[OPERATION_NODES_MAX];
-    char by[OPERATION_BY_SIZE];
-    Lightcone__V1__NodeChangeRequest request = LIGHTCONE__V1__NODE_CHANGE_REQUEST__INIT;
+static enum cli_exit add_nodes_of_host(struct cli *cli, const char *host,
+                                       Lightcone__V1__NodeChangeRequest *request) {
+    const Lightcone__V1__NodeListResponse *list = ASK(cli, NodeList, NULL, NULL, .direct = true);
+    if (list == NULL) { return cli->failure; }
+    for (size_t i = 0; i < list->n_nodes && request->n_nodes < OPERATION_NODES_MAX; i++) {
+        const Lightcone__V1__Node *node = list->nodes[i];
+        if (node->state != LIGHTCONE__V1__NODE_STATE__NODE_STATE_DECOMMISSIONED &&
+            strcmp(node->host, host) == 0) {
+            request->nodes[request->n_nodes++] = node->id;
+        }
+    }
+    if (request->n_nodes > 0) { return CLI_OK; }
+    struct err err;
+    (void)err_not_found(&err, "host", slice_from_string(host));
+    return cli_fail_err(cli, &err, "lightcone node show NODE");
+}
+
+static enum cli_exit add_nodes(struct cli *cli, const struct operation_order *order,
+                               Lightcone__V1__NodeChangeRequest *request) {
+    if ((order->host != NULL) == (cli->args.operand_count > order->first_operand)) {
+        return cli_usage(cli, "expected either NODE or --host");
+    }
+    if (order->host != NULL) { return add_nodes_of_host(cli, order->host, request); }
     for (size_t i = order->first_operand; i < cli->args.operand_count; i++) {
         uint64_t node = 0;
         const enum cli_exit exit = session_number(cli, i, "NODE", UINT32_MAX, &node);
         if (exit != CLI_OK) { return exit; }
-        nodes[request.n_nodes++] = (uint32_t)node;
+        request->nodes[request->n_nodes++] = (uint32_t)node;
     }
-    operation_name_operator(by);
+    return CLI_OK;
+}
+
+enum cli_exit operation_order_nodes(struct cli *cli, const struct operation_order *order) {
+    uint32_t nodes[OPERATION_NODES_MAX];
+    char by[OPERATION_BY_SIZE];
+    Lightcone__V1__NodeChangeRequest request = LIGHTCONE__V1__NODE_CHANGE_REQUEST__INIT;
     request.nodes = nodes;
+    enum cli_exit exit = add_nodes(cli, order, &request);
+    if (exit != CLI_OK) { return exit; }
+    operation_name_operator(by);
     request.action = order->action;
     request.plan = order->plan;
     request.by = by;
     const Lightcone__V1__NodeChangeResponse *response =
         ASK(cli, NodeChange, &request, NULL, .direct = true);
     if (response == NULL) { return cli->failure; }
-    enum cli_exit exit = CLI_OK;
     if (cli->format != CLI_JSON) { print_plan(cli, response); }
     if (order->wait && !order->plan) {
         exit = wait_for_nodes(cli, &request, response->catalog_version);

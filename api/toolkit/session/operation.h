@@ -17,6 +17,12 @@ enum { OPERATION_NODES_MAX = 64, OPERATION_BY_SIZE = 64 };
         .help = "wait for the operation to finish, and report its progress" \
     }
 
+#define OPERATION_HOST_OPTION                                     \
+    {                                                             \
+        .name = "host", .kind = ARGS_TEXT, .placeholder = "HOST", \
+        .help = "all nodes of this host, as `node show` names it" \
+    }
+
 // Prints what differs about the subject, or about everything.
 enum cli_exit operation_show(struct cli *cli, const Lightcone__V1__OpListRequest *subject);
 // Waits until nothing is left to do about the subject, by a catalog of at least that version.
@@ -29,6 +35,7 @@ void operation_name_operator(char out[OPERATION_BY_SIZE]);
 struct operation_order {
     Lightcone__V1__NodeAction action;
     size_t first_operand;  // of the nodes
+    const char *host;      // instead of operands; NULL = none
     bool plan;
     bool wait;
     const char *outcome;  // "node 7 ..." when it is ordered, or has been waited for
