@@ -14,6 +14,10 @@ listen:
 #region: eu-north
 #zone: a
 
+# To use a large machine, run several nodes on it: set their number, restart lightcone, and enable
+# lightcone@2, lightcone@3 and so on. See /usr/share/doc/lightcone/how-to/several-nodes.md.
+#nodes_per_host: 4
+
 # Non-loopback addresses require TLS, which also enables access control.
 # See /usr/share/doc/lightcone/how-to/tls.md.
 # Install the certificates with: install -m 640 -g lightcone certs/n1/* /etc/lightcone/tls

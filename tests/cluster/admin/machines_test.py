@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Several nodes per machine, as in docs/how-to/deploy.md."""
+"""Several nodes per machine, as in docs/how-to/several-nodes.md."""
 import json
+import os
+import pathlib
 import re
+import tempfile
 import unittest
 
-from cluster import ROOT, Cluster, cli, get, pb, put, wait
+from cluster import ROOT, Cluster, Node, cli, get, pb, put, run_daemon, wait
+from ports import reserve_block
 
 KEYS = [b"a", b"b", b"c", b"d", b"e", b"f"]  # one per shard
 
@@ -12,7 +16,85 @@ KEYS = [b"a", b"b", b"c", b"d", b"e", b"f"]  # one per shard
 class UnitTest(unittest.TestCase):
     def test_the_template_differs_from_the_default_unit_only_in_names(self) -> None:
         template = (ROOT / "deploy/debian/lightcone@.service").read_text()
-        self.assertEqual(re.subn("( |-|-nodes/)%i", "", template), ((ROOT / "deploy/debian/lightcone.service").read_text(), 3))
+        self.assertEqual(re.subn("( | --instance |-nodes/)%i", "", template), ((ROOT / "deploy/debian/lightcone.service").read_text(), 3))
+
+
+class InstanceTest(unittest.TestCase):
+    def setUp(self) -> None:
+        """Starts the first node of a host, which claims all of its memory."""
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.port = reserve_block().start
+        self.first = self.node(1)
+        self.config = self.first.config.read_text()
+        (self.directory / "data1-nodes").mkdir()
+        self.first.start()
+        self.admit(self.first)
+
+    def node(self, number: int) -> Node:
+        """All nodes read the first one's file."""
+        port = self.port + 10 * (number - 1)
+        node = Node(self.directory, number, [port, port + 1, port + 2], [f"127.0.0.1:{self.port}"])
+        node.environment = {"LIGHTCONE_SHARES": str(self.directory / "shares")}
+        if number > 1:
+            node.config, node.command = self.first.config, ["sh", "-c", f'exec "$@" --instance {number}', "-"]
+        self.addCleanup(node.close)
+        return node
+
+    def admit(self, node: Node) -> None:
+        node.admin.ClusterStatus(pb.ClusterStatusRequest(), timeout=60, wait_for_ready=True)
+
+    def refusal(self, *words: str) -> str:
+        done = run_daemon("--config", self.first.config, *words, timeout=60)
+        self.assertEqual(done.returncode, 1, done.stderr)
+        return str(done.stderr)
+
+    def test_a_second_node_starts_once_the_first_has_made_room(self) -> None:
+        self.assertIn("instance 2: nodes_per_host is 1", self.refusal("--instance", "2"))
+        self.first.config.write_text(self.config + "nodes_per_host: 2\n")
+        second = self.node(2)
+        second.start()
+        self.assertEqual(second.process.wait(60), 1)
+        self.assertRegex(second.log_text(), r"needs \d+ MiB, but running nodes have")
+        second.close()
+        self.first.stop()
+        for node in self.first, second:
+            node.start()
+            self.admit(node)
+        cli("cluster", "init", "--replicas", "1", address=self.first.rpc)
+        wait(lambda: second.rpc in cli("node", "list", address=self.first.rpc).stdout, 60, "the second node")
+        self.assertTrue((self.directory / "data1-nodes/2/identity").exists())
+        self.assertNotIn("overcommitted", self.first.log_text() + second.log_text())
+
+        second.stop()
+        self.first.config.write_text(self.config + "nodes_per_host: 2\nlimits.memory_mb: 100TiB\n")
+        second.start()
+        self.admit(second)
+        self.assertIn("event=daemon.memory_overcommitted", second.log_text())
+
+    def test_mistakes_are_refused_with_their_cause(self) -> None:
+        def own_port(name: str) -> list[str]:
+            return ["--set", f"listen.{name}=127.0.0.1:0"]
+
+        other = ["--set", f"data_dir={self.directory}/other"]
+        self.assertRegex(self.refusal(*own_port("peer"), *own_port("rpc"), *own_port("http")), "data1.* in use")
+        for name, address in ("peer", self.first.peer), ("rpc", self.first.rpc), ("http", self.first.http):
+            free = [word for it in {"peer", "rpc", "http"} - {name} for word in own_port(it)]
+            self.assertRegex(self.refusal(*other, *free), f"lightconed: .*{address}.*(in use|another process)")
+        host_mb = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE") >> 20
+        self.assertIn(f"exceed the host's {host_mb} MiB", self.refusal(*other, "--set", "nodes_per_host=2", "--set", f"limits.cache_mb={host_mb}"))
+
+
+class UnevenHostsTest(unittest.TestCase):
+    def test_a_host_with_most_of_the_nodes_knows_that_it_is_isolated(self) -> None:
+        cluster = self.enterContext(Cluster(5, hosts=["127.0.0.11"] * 3 + ["127.0.0.12", "127.0.0.13"])).found(replicas=0)
+        for node in cluster.nodes[3:]:
+            node.kill()
+
+        def status() -> str:
+            return str(cli("cluster", "status", address=cluster.nodes[0].rpc, check=False).stdout)
+        wait(lambda: re.search("is isolated|unsafe", status()), 60, "the loss of the catalog")
+        self.assertIn("is isolated", status())
+        self.assertNotIn("unsafe", status())
 
 
 class MachineLossTest(unittest.TestCase):
@@ -61,6 +143,26 @@ class MachineLossTest(unittest.TestCase):
         self.start()
         self.assertTrue(self.has_no_majority_on_a_machine())
         self.lose_each_machine()
+
+    def test_one_machine_at_a_time_can_be_drained(self) -> None:
+        def order(*words: str) -> str:
+            done = cli("node", *words, address=self.cluster.addresses, check=False, timeout=120)
+            return str(done.stdout + done.stderr)
+
+        def drained() -> list[str]:
+            return [node["host"] for node in self.ask("node", "list")["nodes"] if node["state"] == "drained"]
+
+        self.prepare(by_setting=True)
+        self.start()
+        self.assertEqual(order("drain", "--host", "machine1").count("is drained and can be stopped"), 2)
+        self.assertIn("would have no majority", order("drain", "--host", "machine2"))
+        self.assertEqual(drained(), ["machine1"] * 2)
+        self.assertIn('no such host "machine"', order("drain", "--host", "machine"))
+        for words in (), ("1", "--host", "machine0"):
+            self.assertIn("expected either NODE or --host", order("drain", *words))
+        order("undrain", "--host", "machine1")
+        wait(lambda: not drained(), what="the end of the drain")
+        self.assertIn("too few hosts remain", order("decommission", "--host", "machine1", "--plan"))
 
     def test_named_hosts_have_one_clock_vote_and_refuse_a_quorum(self) -> None:
         self.prepare(by_setting=True)
