@@ -73,6 +73,7 @@ bool query__token_in(const struct query_token *token, const char *const *words);
 bool query__has_collated_in(const struct query_token *tokens);
 // Whether a subquery or a WITH has a UNION, EXCEPT or INTERSECT.
 bool query__has_nested_compound(const struct query_token *tokens);
+bool query__ends_result_column(const struct query_token *token);
 // Returns the shape of a computed result column, from the expression behind its name.
 enum query_shape query__shape_of(const struct query_token *tokens, const char *name);
 

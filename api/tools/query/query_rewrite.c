@@ -35,6 +35,7 @@ struct operand {
 struct marks {
     const char *function;
     uint32_t closes;
+    bool keeps_name;  // of a result column that ends here
 };
 
 struct rewriter {
@@ -268,10 +269,10 @@ static void convert_number(struct rewriter *self, const struct query_token *star
     } else {
         return;
     }
-    const bool may_be_text = query__token_is(operand.start + 1, "(") &&
-                             QUERY_TOKEN_IN(operand.start, "strftime", "substr", "trim", "replace",
-                                            "coalesce", "ifnull", "nullif");
-    if (may_be_text || is_field(&operand)) {
+    const bool returns_text = query__token_is(operand.start + 1, "(") &&
+                              QUERY_TOKEN_IN(operand.start, "strftime", "substr", "trim", "replace",
+                                             "coalesce", "ifnull", "nullif");
+    if (returns_text || is_field(&operand)) {
         wrap(self, &operand, is_ordering(sign) ? QUERY_AS_ORDERED_NUMBER : QUERY_AS_NUMBER);
     }
 }
@@ -333,13 +334,68 @@ static void convert_quoted(struct rewriter *self, const struct query_token *star
 
 // --- Integer keys in compound statements
 
+static const struct query_token *skip_case(const struct query_token *it) {
+    for (uint32_t open = 0; it->kind != QUERY_TOKEN_END; it++) {
+        open += query__token_is(it, "CASE");
+        if (query__token_is(it, "END") && --open == 0) { return it + 1; }
+    }
+    return it;
+}
+
+// Reads operands and CASE expressions, joined by the operators that bind tighter than a comparison.
+static bool read_expression(const struct query *query, const struct query_token *start,
+                            struct operand *out) {
+    for (const struct query_token *it = start;;) {
+        if (query__token_is(it, "CASE")) {
+            *out = (struct operand){it, skip_case(it), ROLE_OTHER};
+        } else if (!read_operand(query, it, out)) {
+            return false;
+        }
+        if (it != start) { *out = (struct operand){start, out->end, ROLE_OTHER}; }
+        it = out->end;
+        while (QUERY_TOKEN_IN(it, "|", "+", "-", "*", "/", "%", "&")) {
+            it++;
+        }
+        if (it == out->end) { return true; }
+    }
+}
+
+// Reads both sides of any comparison of two values, including IS and its variants.
+static bool read_sides(const struct query *query, const struct query_token *start,
+                       struct operand out[2]) {
+    if (!read_expression(query, start, &out[0])) { return false; }
+    const struct query_token *it = out[0].end;
+    if (query__token_is(it, "IS") || query__token_is(it + query__token_is(it, "NOT"), "BETWEEN")) {
+        while (QUERY_TOKEN_IN(it, "IS", "NOT", "DISTINCT", "FROM", "BETWEEN")) {
+            it++;
+        }
+    } else {
+        it = query__token_is(start - 1, "CASE") && query__token_is(it, "WHEN") ? it + 1
+                                                                               : skip_sign(it);
+    }
+    return it != NULL && read_expression(query, it, &out[1]);
+}
+
+static bool is_constant(const struct query *query, const struct operand *operand) {
+    const struct query_token *it = operand->start;
+    if (it->kind == QUERY_TOKEN_STRING || QUERY_TOKEN_IN(it, "NULL", "TRUE", "FALSE")) {
+        return operand->end == it + 1;
+    }
+    return operand->end == (is_parameter(it) ? it + 2 : skip_number(query, it));
+}
+
+static bool is_column(const struct query *query, const struct operand *operand) {
+    const struct query_token *it = operand->start;
+    while (it + 1 < operand->end && query__token_is(it + 1, ".")) {
+        it += 2;
+    }
+    return it + 1 == operand->end && !is_constant(query, operand);
+}
+
 // Whether it is `key`, or the statement has `key AS name`.
 static bool is_key(const struct rewriter *self, const struct operand *operand) {
     const struct query_token *last = operand->end - 1;
-    if (operand->role == ROLE_FIELD ||
-        (last->kind != QUERY_TOKEN_WORD && last->kind != QUERY_TOKEN_NAME)) {
-        return false;
-    }
+    if (!is_column(self->query, operand)) { return false; }
     if (text_is_named(last->text, "key")) { return true; }
     for (const struct query_token *it = self->tokens + 1; it->kind != QUERY_TOKEN_END; it++) {
         if (query__token_is(it, "key") && query__token_is(it + 1, "AS") &&
@@ -350,35 +406,53 @@ static bool is_key(const struct rewriter *self, const struct operand *operand) {
     return false;
 }
 
-static bool is_constant(const struct query *query, const struct operand *operand) {
-    return operand->start->kind == QUERY_TOKEN_STRING || is_parameter(operand->start) ||
-           skip_number(query, operand->start) != NULL;
+// A column of a subquery may be a key, or text, under any name.
+static bool is_untyped_column(const struct query *query, const struct operand *operand) {
+    return operand->role == ROLE_OTHER && is_column(query, operand) && !is_field(operand);
 }
 
-// A column of a subquery may be a key under any name.
+static bool is_row_value(const struct operand *operand) {
+    const struct query_token *open = operand->start;
+    if (!query__token_is(open, "(")) { return false; }
+    for (const struct query_token *it = open + 1; it->depth > open->depth; it++) {
+        if (it->depth > open->depth + 1) { continue; }
+        if (query__token_is(it, "FROM")) { return false; }
+        if (query__token_is(it, ",")) { return true; }
+    }
+    return false;
+}
+
+// Whether it is a field, a string column or a computed value, and no CAST states its type.
+static bool may_be_text(const struct query *query, const struct operand *operand) {
+    if (is_field(operand) || operand->role == ROLE_STRING_COLUMN) { return true; }
+    const bool is_cast = query__token_is(operand->start, "CAST") &&
+                         skip_parentheses(operand->start + 1) == operand->end;
+    return !is_cast && !is_row_value(operand) && !is_column(query, operand) &&
+           !is_constant(query, operand);
+}
+
 static bool may_miss_key(const struct rewriter *self, const struct operand *operand,
                          const struct operand *other) {
-    if (query__token_is(operand->start, "CAST") ||
-        skip_number(self->query, operand->start) != NULL || is_key(self, operand)) {
-        return false;
-    }
+    const struct query *query = self->query;
+    if (is_key(self, operand)) { return false; }
     if (is_key(self, other)) {
-        return operand->role != ROLE_OTHER_COLUMN && operand->role != ROLE_TIME_COLUMN;
+        return may_be_text(query, operand) || is_untyped_column(query, operand) ||
+               query__spells_number(quoted_text(query, operand->start));
     }
-    return other->role == ROLE_OTHER && !is_constant(self->query, other) &&
-           !query__token_is(other->start, "CAST") && is_field(operand) && !is_field(other);
+    return may_be_text(query, operand) && is_untyped_column(query, other);
 }
 
 static bool is_result_column(const struct operand *operand) {
     const struct query_token *it = operand->start - 1;
     const struct query_token *end = operand->end;
     if (!QUERY_TOKEN_IN(it, ",", "SELECT", "DISTINCT") || !follows_expression(end) ||
-        QUERY_TOKEN_IN(end, "IS", "IN", "NOT", "LIKE", "BETWEEN")) {
+        QUERY_TOKEN_IN(end, "IS", "IN", "NOT", "LIKE", "GLOB", "BETWEEN", "AND", "OR", "ISNULL",
+                       "NOTNULL")) {
         return false;
     }
     const uint32_t depth = operand->start->depth;
     while (it->kind != QUERY_TOKEN_END && it->depth >= depth &&
-           (it->depth > depth || !QUERY_TOKEN_IN(it, "SELECT", "FROM"))) {
+           (it->depth > depth || !QUERY_TOKEN_IN(it, "SELECT", "FROM", "BY"))) {
         it--;
     }
     return query__token_is(it, "SELECT");
@@ -387,31 +461,46 @@ static bool is_result_column(const struct operand *operand) {
 // Keys have no affinity there (see query.c), so text that may be compared with one must not spell
 // a number.
 static void guard_keys(struct rewriter *self, const struct query_token *start) {
-    struct operand operands[OPERANDS_MAX];
-    if (!read_operand(self->query, start, &operands[0])) { return; }
-    if (start->depth >= self->guarded_depth && operands[0].role == ROLE_FIELD &&
-        is_result_column(&operands[0])) {
-        wrap(self, &operands[0], QUERY_NO_DIGITS);
+    const struct query *query = self->query;
+    struct operand sides[2];
+    if ((!self->guards_comparisons && self->guarded_depth == UINT32_MAX) ||
+        !read_expression(query, start, &sides[0])) {
+        return;
+    }
+    if (start->depth >= self->guarded_depth && may_be_text(query, &sides[0]) &&
+        is_result_column(&sides[0])) {
+        wrap(self, &sides[0], QUERY_NO_DIGITS);
+        self->marks[sides[0].end - 1 - self->tokens].keeps_name =
+            is_column(query, &sides[0]) && query__ends_result_column(sides[0].end);
     }
     if (!self->guards_comparisons) { return; }
-    const struct query_token *open = skip_in(operands[0].end);
+    const struct query_token *open = skip_in(sides[0].end);
     if (open != NULL && QUERY_TOKEN_IN(open + 1, "SELECT", "WITH")) {
-        if (is_field(&operands[0])) { wrap(self, &operands[0], QUERY_NO_DIGITS); }
-    } else if (open != NULL && is_key(self, &operands[0])) {
+        if (may_be_text(query, &sides[0])) { wrap(self, &sides[0], QUERY_NO_DIGITS); }
+    } else if (open != NULL) {
         for (const struct query_token *it = open, *end = skip_parentheses(open); it < end; it++) {
-            if (QUERY_TOKEN_IN(it, "(", ",") &&
-                query__spells_number(quoted_text(self->query, it + 1)) &&
-                read_operand(self->query, it + 1, &operands[1])) {
-                wrap(self, &operands[1], QUERY_NO_DIGITS);
+            const bool begins_item =
+                it == open || (query__token_is(it, ",") && it->depth == open->depth + 1);
+            if (begins_item && read_expression(query, it + 1, &sides[1]) &&
+                may_miss_key(self, &sides[1], &sides[0])) {
+                wrap(self, &sides[1], QUERY_NO_DIGITS);
             }
         }
-    } else if (read_comparison(self->query, start, operands) == 2) {
+    } else if (read_sides(query, start, sides)) {
         for (size_t i = 0; i < 2; i++) {
-            if (may_miss_key(self, &operands[i], &operands[1 - i])) {
-                wrap(self, &operands[i], QUERY_NO_DIGITS);
+            if (may_miss_key(self, &sides[i], &sides[1 - i])) {
+                wrap(self, &sides[i], QUERY_NO_DIGITS);
             }
         }
     }
+}
+
+// Whether a comparison begins here whose sides both come from subqueries, and show no type.
+static bool compares_untyped(const struct rewriter *self, const struct query_token *start) {
+    struct operand sides[2];
+    return precedes_expression(start - 1) && read_sides(self->query, start, sides) &&
+           is_untyped_column(self->query, &sides[0]) && is_untyped_column(self->query, &sides[1]) &&
+           !is_key(self, &sides[0]) && !is_key(self, &sides[1]);
 }
 
 // EXCEPT and INTERSECT compare result columns without any affinity. IN and USING do so with those
@@ -420,16 +509,18 @@ static void choose_guards(struct rewriter *self) {
     bool names_key = false;
     bool compares_rows = false;
     bool compares_subquery = false;
+    self->guarded_depth = UINT32_MAX;
+    if (!self->query->has_integer_table) { return; }
     for (const struct query_token *it = self->tokens + 1; it->kind != QUERY_TOKEN_END; it++) {
         names_key |= it->kind != QUERY_TOKEN_STRING && text_is_named(it->text, "key");
         compares_rows |= QUERY_TOKEN_IN(it, "EXCEPT", "INTERSECT");
         compares_subquery |=
             QUERY_TOKEN_IN(it, "USING", "NATURAL") ||
             (query__token_is(it, "IN") &&
-             (!query__token_is(it + 1, "(") || QUERY_TOKEN_IN(it + 2, "SELECT", "WITH")));
+             (!query__token_is(it + 1, "(") || QUERY_TOKEN_IN(it + 2, "SELECT", "WITH"))) ||
+            (self->query->has_nested_compound && compares_untyped(self, it));
     }
-    self->guarded_depth = UINT32_MAX;
-    if (!names_key || !self->query->has_integer_table) { return; }
+    if (!names_key) { return; }
     self->guards_comparisons = self->query->has_nested_compound;
     if (compares_rows) {
         self->guarded_depth = 0;
@@ -495,6 +586,7 @@ bool query__rewrite(const struct query *query, const char *sql, struct buf *out)
         for (; marks[at].closes > 0; marks[at].closes--) {
             text_add_string(out, ")");
         }
+        if (marks[at].keeps_name) { text_addf(out, " AS %.*s", (int)(sql - start), start); }
     }
     mem_free(marks);
     mem_free(tokens);

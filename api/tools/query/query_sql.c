@@ -111,14 +111,14 @@ static bool is_name(const struct query_token *token) {
     return token->kind == QUERY_TOKEN_WORD || token->kind == QUERY_TOKEN_NAME;
 }
 
-static bool ends_item(const struct query_token *token) {
+bool query__ends_result_column(const struct query_token *token) {
     return token->kind == QUERY_TOKEN_END ||
            QUERY_TOKEN_IN(token, ",", ")", ";", "FROM", "WHERE", "UNION", "EXCEPT", "INTERSECT",
                           "ORDER", "LIMIT");
 }
 
 static bool is_alias(const struct query_token *token) {
-    return is_name(token) && ends_item(token + 1) &&
+    return is_name(token) && query__ends_result_column(token + 1) &&
            (token[-1].kind == QUERY_TOKEN_STRING || QUERY_TOKEN_IN(token - 1, "AS", ")"));
 }
 
@@ -153,7 +153,10 @@ static const struct query_token *last_operand(const struct query_token *start,
         if (it->depth > start->depth || (it->depth == start->depth && query__token_is(it, ")"))) {
             continue;
         }
-        if (ends_item(it) || query__token_is(it, "AS") || (it > start && is_alias(it))) { break; }
+        if (query__ends_result_column(it) || query__token_is(it, "AS") ||
+            (it > start && is_alias(it))) {
+            break;
+        }
         if (QUERY_TOKEN_IN(it, "->", "->>")) {
             *out_arrow = it;
         } else if (it->kind == QUERY_TOKEN_SIGN ? !QUERY_TOKEN_IN(it, ".", "(")

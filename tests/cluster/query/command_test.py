@@ -73,24 +73,34 @@ class CommandTest(QueryCase):
 
     def test_text_never_misses_integer_keys_silently_in_a_compound(self):
         self.fill("c", {7: {}, 8: {}})
-        self.fill("p", {"a": {"c": "7", "n": 7, "zip": "007"}})
+        self.index("p", "s", {"s": "string"})
+        self.fill("p", {"a": {"c": "7", "s": "7", "n": 7, "zip": "007"}})
         keys = "(SELECT key FROM c UNION SELECT key FROM c)"
         for sql in (f"SELECT u.key FROM p JOIN {keys} u ON u.key = FIELD",
                     "WITH x AS (SELECT 1 UNION SELECT 1) SELECT c.key FROM x, p JOIN c ON FIELD = c.key",
                     f"WITH u(id) AS {keys} SELECT id FROM p JOIN u ON id = FIELD",
+                    f"WITH u(id) AS {keys} SELECT id FROM p JOIN u ON FIELD IS id",
+                    f"SELECT u.key FROM p JOIN {keys} u ON u.key IS NOT DISTINCT FROM FIELD",
+                    f"SELECT u.key FROM p JOIN {keys} u ON u.key IN (9, FIELD)",
+                    f"SELECT u.key FROM p JOIN {keys} u ON CASE u.key WHEN FIELD THEN 1 END",
+                    f"WITH u(id) AS {keys}, t(ref) AS (SELECT FIELD FROM p) SELECT id FROM u JOIN t ON id = ref",
                     "WITH u(id) AS (SELECT FIELD FROM p UNION SELECT NULL) SELECT key FROM c JOIN u ON id = key",
                     "SELECT 7 FROM p WHERE FIELD IN (SELECT key FROM c EXCEPT SELECT 8)",
                     "SELECT key FROM c WHERE key IN (SELECT FIELD FROM p UNION SELECT 9)",
                     f"SELECT key FROM {keys} JOIN (SELECT FIELD AS key FROM p) USING (key)",
                     "SELECT key FROM c INTERSECT SELECT FIELD FROM p"):
             with self.subTest(sql=sql):
-                done = subprocess.run(self.command(sql.replace("FIELD", "p.doc->>'c'")), capture_output=True, text=True, check=False)
-                self.assertEqual(done.returncode, 1, done.stdout)
-                self.assertIn("CAST(FIELD AS INTEGER)", done.stderr)
-                for field in "CAST(p.doc->>'c' AS INTEGER)", "p.doc->>'n'":
+                for text in "p.doc->>'c'", "trim(p.doc->>'c')", "'' || (p.doc->>'n')", "CASE WHEN 1 THEN p.doc->>'c' END", "p.s":
+                    done = subprocess.run(self.command(sql.replace("FIELD", text)), capture_output=True, text=True, check=False)
+                    self.assertEqual(done.returncode, 1, (text, done.stdout))
+                    self.assertIn("CAST(FIELD AS INTEGER)", done.stderr)
+                for field in "CAST(p.doc->>'c' AS INTEGER)", "p.doc->>'n'", "p.doc->>'c' + 0":
                     self.assertEqual(self.query(sql.replace("FIELD", field)).rows, [[7]])
         shown = "SELECT * FROM (SELECT key, doc->>'zip' AS zip FROM p UNION ALL SELECT key, NULL FROM c) WHERE zip = '007'"
         self.assertEqual(self.query(shown).rows, [["a", "007"]])
+        self.fill("p", {"a": {"s": "x"}})
+        named = "SELECT s FROM (SELECT s FROM p EXCEPT SELECT key FROM c) WHERE s IS NOT NULL AND (s, 1) IN (SELECT s, 1 FROM p)"
+        self.assertEqual(self.query(named).rows, [["x"]])
 
     def test_formats_and_standard_input(self):
         self.index("t", "n", {"n": "int64"})
