@@ -219,6 +219,21 @@ cluster_test(
     ],
 )
 
+cluster_test(
+    name = "saturated_test",
+    data = [
+        "peers.py",
+        "saturated.py",
+        "slow_cluster.py",
+        "slow_core.c",
+        ":load",
+    ],
+    tags = [
+        "cpu:3",
+        "full",
+    ],
+)
+
 script_test(
     name = "topology_model_test",
     src = "topology_model_test.py",

@@ -60,6 +60,13 @@ static void load_next_scattered(struct load *load, struct load_operation *out) {
     }
 }
 
+static uint32_t load_first_key(struct load *load, uint32_t last) {
+    const char *pattern = load->config.pattern;
+    if (strcmp(pattern, "ascending") == 0) { return load->ascending_next++; }
+    if (strcmp(pattern, "hot") == 0 && prng_chance(&load->prng, 9, 10)) { return last / 2; }
+    return (uint32_t)prng_below(&load->prng, (uint64_t)last + 1);
+}
+
 // Keys of one operation are distinct. Unless scattered, they are adjacent: mostly of one shard.
 bool load_next(struct load *load, struct load_operation *out) {
     const uint64_t offset =
@@ -78,7 +85,7 @@ bool load_next(struct load *load, struct load_operation *out) {
         return true;
     }
     uint32_t last = load->config.key_count - out->key_count;
-    uint32_t first = (uint32_t)prng_below(&load->prng, (uint64_t)last + 1);
+    uint32_t first = load_first_key(load, last);
     for (uint32_t i = 0; i < out->key_count; i++) {
         load_set_key(out, i, first + i);
     }
@@ -104,6 +111,25 @@ static void load_start(struct load *load, uint32_t slot) {
     load->driver->start(load, slot);
 }
 
+// The first response after an interval ends it, so a stall makes the interval longer.
+static void load_record_interval(struct load *load, uint32_t slot, bool ok) {
+    struct histogram *histogram = &load->interval.histogram;
+    const uint64_t now_ns = program_now_ns();
+    if (load->interval.began_ns == 0) { load->interval.began_ns = now_ns; }
+    if (ok) { histogram_record(histogram, now_ns - load->started_ns[slot]); }
+    const double seconds = (double)(now_ns - load->interval.began_ns) / 1e9;
+    if (seconds * 1000 < load->config.interval_ms) { return; }
+    printf("{\"interval_seconds\": %.3f, \"ops_s\": %.1f, \"p99_us\": %.1f, \"errors\": %" PRIu64
+           "}\n",
+           seconds, (double)histogram->count / seconds,
+           (double)histogram_percentile(histogram, 99) / 1e3,
+           load->errors - load->interval.errors_before);
+    (void)fflush(stdout);
+    histogram_init(histogram);
+    load->interval.began_ns = now_ns;
+    load->interval.errors_before = load->errors;
+}
+
 void load_done(struct load *load, uint32_t slot, bool ok, bool found) {
     bool phase_over = atomic_load(&load->preloading) ? load->preload_next >= load->config.key_count
                                                      : atomic_load(&load->stopping);
@@ -113,6 +139,9 @@ void load_done(struct load *load, uint32_t slot, bool ok, bool found) {
     if (atomic_load_explicit(&load->measuring, memory_order_relaxed) && ok) {
         load->operations++;
         histogram_record(&load->histogram, program_now_ns() - load->started_ns[slot]);
+    }
+    if (load->config.interval_ms != 0 && atomic_load(&load->measuring)) {
+        load_record_interval(load, slot, ok);
     }
     if (phase_over) {
         atomic_fetch_sub(&load->running, 1);
@@ -186,6 +215,8 @@ static const char load_usage[] =
     "  --outstanding N                  operations in flight (64)\n"
     "  --keys N  --value-size N         (100000, 128)\n"
     "  --seconds N  --warmup-ms N       (5, 500)\n"
+    "  --interval N                     also report every N seconds\n"
+    "  --pattern uniform|hot|ascending  of keys; hot gives one key 90% (uniform)\n"
     "  --rate N                         operations a second (no bound)\n"
     "  --seed N                         of the choice of keys (1)\n"
     "  --read-percent N                 of mixed (90)\n"
@@ -207,6 +238,8 @@ enum load_option {
     OPTION_VALUE_SIZE,
     OPTION_SECONDS,
     OPTION_WARMUP,
+    OPTION_INTERVAL,
+    OPTION_PATTERN,
     OPTION_RATE,
     OPTION_SEED,
     OPTION_READ_PERCENT,
@@ -243,6 +276,11 @@ static bool load_option(struct load_config *config, int option, char *value) {
         return program_seconds(value, &config->window_ms);
     case OPTION_WARMUP:
         return program_number(value, 0, 60000, &config->warmup_ms);
+    case OPTION_INTERVAL:
+        return program_seconds(value, &config->interval_ms);
+    case OPTION_PATTERN:
+        config->pattern = value;
+        return true;
     case OPTION_RATE:
         return program_number(value, 0, 1000000, &config->rate);
     case OPTION_SEED:
@@ -293,6 +331,8 @@ static bool load_arguments(int argc, char **argv, struct load_config *config) {
         {"value-size", required_argument, NULL, OPTION_VALUE_SIZE},
         {"seconds", required_argument, NULL, OPTION_SECONDS},
         {"warmup-ms", required_argument, NULL, OPTION_WARMUP},
+        {"interval", required_argument, NULL, OPTION_INTERVAL},
+        {"pattern", required_argument, NULL, OPTION_PATTERN},
         {"rate", required_argument, NULL, OPTION_RATE},
         {"seed", required_argument, NULL, OPTION_SEED},
         {"read-percent", required_argument, NULL, OPTION_READ_PERCENT},
@@ -308,6 +348,7 @@ static bool load_arguments(int argc, char **argv, struct load_config *config) {
     static const char *const operations[] = {"put",   "get",   "mixed", "put2", "pair",
                                              "put10", "get10", "emit",  NULL};
     static const char *const modes[] = {"batch", "unary", NULL};
+    static const char *const patterns[] = {"uniform", "hot", "ascending", NULL};
     int option = 0;
     while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
         if (!load_option(config, option, optarg)) { return false; }
@@ -316,7 +357,8 @@ static bool load_arguments(int argc, char **argv, struct load_config *config) {
         return false;
     }
     return optind == argc && config->address_count > 0 && load_is_one_of(config->target, targets) &&
-           load_is_one_of(config->operation, operations) && load_is_one_of(config->mode, modes);
+           load_is_one_of(config->operation, operations) && load_is_one_of(config->mode, modes) &&
+           load_is_one_of(config->pattern, patterns);
 }
 
 int main(int argc, char **argv) {
@@ -324,6 +366,7 @@ int main(int argc, char **argv) {
     load->config = (struct load_config){.target = "lightcone",
                                         .operation = "put",
                                         .mode = "batch",
+                                        .pattern = "uniform",
                                         .keyspace = "bench",
                                         .outstanding = 64,
                                         .key_count = 100000,
@@ -338,6 +381,7 @@ int main(int argc, char **argv) {
     }
     prng_init(&load->prng, load->config.seed);
     histogram_init(&load->histogram);
+    histogram_init(&load->interval.histogram);
     load->value = mem_alloc(load->config.value_size + LOAD_VALUE_POOL);
     memset(load->value, 'v', load->config.value_size);
     if (load->config.random_values) {

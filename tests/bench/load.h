@@ -32,6 +32,7 @@ struct load_config {
     const char *target;     // "lightcone", "echo", "etcd"
     const char *operation;  // "put", "get", "mixed", "put2", "pair", "put10", "get10", "emit"
     const char *mode;       // "batch", "unary"; of lightcone
+    const char *pattern;    // "uniform", "hot", "ascending"
     const char *keyspace;
     const char *addresses[LOAD_ADDRESSES_MAX];
     uint32_t address_count;
@@ -40,6 +41,7 @@ struct load_config {
     uint32_t value_size;
     uint32_t window_ms;
     uint32_t warmup_ms;
+    uint32_t interval_ms;   // between reports; 0 = only the final one
     uint32_t read_percent;  // of mixed
     uint32_t rate;          // operations a second at most; 0 = no bound
     uint32_t seed;
@@ -82,6 +84,7 @@ struct load {
     uint64_t *started_ns;  // by slot
     uint64_t due_ns;       // of the next operation, under a rate
     uint32_t preload_next;
+    uint32_t ascending_next;
     atomic_bool preloading;
     atomic_bool measuring;
     atomic_bool stopping;
@@ -91,6 +94,11 @@ struct load {
     uint64_t errors;
     uint64_t missing;  // gets without a value
     struct histogram histogram;
+    struct {
+        uint64_t began_ns;
+        uint64_t errors_before;
+        struct histogram histogram;
+    } interval;
 };
 
 // Chooses the next operation; false: the slot ends.
