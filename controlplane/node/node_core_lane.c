@@ -291,12 +291,16 @@ static bool is_partitioned(void *ctx, struct shard_id shard) {
 }
 
 // An upgrade first prepares every node, which may then miss the rest of it.
-static bool may_be_upgraded(void *ctx) {
+static enum collection_upgrade upgrade_of(void *ctx) {
     struct node_core *self = ctx;
     struct node_versions versions;
     (void)node_core_versions_wanted(self, &versions);
-    return catalog_cluster_version(self->catalog) >= CLUSTER_VERSION_COLLECTIONS ||
-           (versions.needed >= CLUSTER_VERSION_COLLECTIONS && !node_core_is_fresh(self));
+    if (catalog_cluster_version(self->catalog) >= CLUSTER_VERSION_COLLECTIONS) {
+        return COLLECTION_UPGRADE_BEGUN;
+    }
+    if (node_core_is_fresh(self)) { return COLLECTION_UPGRADE_NONE; }
+    return versions.needed >= CLUSTER_VERSION_COLLECTIONS ? COLLECTION_UPGRADE_BEGUN
+                                                          : COLLECTION_UPGRADE_UNKNOWN;
 }
 
 static void create_collections(struct node_core *self) {
@@ -309,7 +313,7 @@ static void create_collections(struct node_core *self) {
                                     .commit_size_max = self->config.commit_size_max,
                                     .memory_size_max = pool_size,
                                     .cache_size_max = pool_size / SCHEMA_CACHE_DIVISOR,
-                                    .may_be_upgraded = may_be_upgraded,
+                                    .upgrade = upgrade_of,
                                     .ctx = self});
 }
 

@@ -12,7 +12,6 @@
 enum {
     CODE_NULL = 0x00,
     CODE_BYTES = 0x01,
-    CODE_STRING = 0x02,
     CODE_NESTED = 0x05,
     CODE_ZERO = 0x14,  // an integer adds or subtracts its size, up to SIZE_LONG
     CODE_FLOAT = 0x20,
@@ -24,6 +23,17 @@ enum {
     ALL_BITS = 0xff,
     SIGN_BIT = 0x80,
 };
+
+size_t tuple_string_size(struct slice bytes) {
+    if (bytes.size == 0 || bytes.data[0] != TUPLE_CODE_STRING) { return 0; }
+    for (size_t at = 1; at < bytes.size; at++) {
+        const uint8_t *zero = memchr(bytes.data + at, 0, bytes.size - at);
+        if (zero == NULL) { break; }
+        at = (size_t)(zero - bytes.data) + 1;
+        if (at == bytes.size || bytes.data[at] != ALL_BITS) { return at; }
+    }
+    return 0;
+}
 
 // The callers have reserved the room.
 static void put(struct buf *out, unsigned byte) {
@@ -101,7 +111,7 @@ enum status tuple_write(struct tuple_writer *self, struct tuple_item item) {
     case TUPLE_BYTES:
         return write_string(out, CODE_BYTES, item.bytes);
     case TUPLE_STRING:
-        return utf8_is_valid(item.bytes) ? write_string(out, CODE_STRING, item.bytes)
+        return utf8_is_valid(item.bytes) ? write_string(out, TUPLE_CODE_STRING, item.bytes)
                                          : STATUS_INVALID_ARGUMENT;
     case TUPLE_OPEN:
         self->depth++;
@@ -202,7 +212,7 @@ static bool read_item(struct tuple_reader *self, int code, struct tuple_item *ou
     case CODE_BYTES:
         out->type = TUPLE_BYTES;
         return read_string(self);
-    case CODE_STRING:
+    case TUPLE_CODE_STRING:
         out->type = TUPLE_STRING;
         return read_string(self) && utf8_is_valid(buf_slice(self->scratch));
     case CODE_NESTED:

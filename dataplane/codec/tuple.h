@@ -11,6 +11,12 @@
 
 enum { TUPLE_INTEGER_SIZE_MAX = 255, TUPLE_UUID_SIZE = 16 };
 
+enum { TUPLE_CODE_STRING = 0x02 };  // the first byte of a packed string
+
+// Returns the size of the packed string that the bytes begin with; 0 if there is none. It does not
+// check for UTF-8.
+size_t tuple_string_size(struct slice bytes);
+
 enum tuple_type {
     TUPLE_NULL,
     TUPLE_BYTES,

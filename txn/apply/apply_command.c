@@ -314,7 +314,7 @@ static struct mvcc_version version_of(const struct command_mutation *mutation, s
 static void invalidate_schemas(struct apply *self, const struct command_mutation *range,
                                struct hlc_ts ts) {
     struct apply_shard *shard = apply__shard(self, self->applying);
-    if (apply_cutoff_concerns(range->key, range->value) &&
+    if (command_may_hold_collection(range->key, range->value) &&
         apply_cutoff_invalidate(&shard->held.fence, ts)) {
         apply__held_put(self, shard);
     }
@@ -408,6 +408,7 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
     }
     if (!apply__reads_end(self)) { out->status = STATUS_NOT_CACHED; }
     if (out->status != STATUS_OK) { out->counters.count = 0; }
+    out->completion = completion;
 }
 
 // The merges that are still prepared on the key may have to rewrite the new version.
@@ -610,11 +611,10 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
         give_conflict(self, shard, &reader.txn, &verdict, out);
         return;
     }
-    const struct command_completion completion = command_completion_of(request.commit);
-    if (completion.has_hashes) { request.name = completion.request_hash; }
+    if (verdict.completion.has_hashes) { request.name = verdict.completion.request_hash; }
     if (verdict.status == STATUS_CONDITION_FAILED) {
-        verdict.failed_condition = command_completion_position(&completion, reader.condition_count,
-                                                               verdict.failed_condition);
+        verdict.failed_condition = command_completion_position(
+            &verdict.completion, reader.condition_count, verdict.failed_condition);
     }
     if (verdict.status == STATUS_OK) {
         apply__mutate(self, shard, request.commit, entry->timestamp, entry->timestamp);

@@ -6,8 +6,6 @@
 #include "dataplane/shard/shard_keyspace.h"
 #include "txn/command/command_completion.h"
 
-enum { PACKED_STRING = 0x02 };  // begins every key of a collection
-
 // Restores, replication between homes and the etcd port do not pass the guard.
 static bool changes_schema(struct slice commit) {
     struct command_commit_reader reader = command_commit_mutations(commit);
@@ -58,11 +56,4 @@ bool apply_cutoff_invalidate(struct command_fence *fence, struct hlc_ts ts) {
     if (fence->cutoff.v == 0 || !hlc_before(fence->cutoff, ts)) { return false; }
     fence->cutoff = ts;
     return true;
-}
-
-bool apply_cutoff_concerns(struct slice start, struct slice end) {
-    const struct slice low = shard_user_key(start);
-    const struct slice high = shard_user_key(end);  // empty at the end of the keyspace
-    return (low.size == 0 || low.data[0] <= PACKED_STRING) &&
-           (high.size == 0 || high.data[0] >= PACKED_STRING);
 }

@@ -17,5 +17,3 @@ struct hlc_ts apply_cutoff_refusal(const struct command_fence *fence, struct sli
 bool apply_cutoff_waits(const struct lock_table *locks, struct hlc_ts cutoff);
 // Notes that schemas may have changed at `ts`. Returns whether the fence must be stored.
 bool apply_cutoff_invalidate(struct command_fence *fence, struct hlc_ts ts);
-// Returns whether the range has room for keys of a collection.
-bool apply_cutoff_concerns(struct slice start, struct slice end);

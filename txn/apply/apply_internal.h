@@ -19,6 +19,7 @@
 #include "txn/apply/apply_reads.h"
 #include "txn/apply/apply_receipt.h"
 #include "txn/apply/apply_record.h"
+#include "txn/command/command_completion.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_txn.h"
 #include "txn/lock/lock_table.h"
@@ -400,7 +401,8 @@ struct apply__verdict {
     struct slice key;
     struct hlc_ts newer;
     struct hlc_ts until;  // OK: the first expiry among what was read or required; zero = none
-    struct command_counters counters;  // that increments return
+    struct command_counters counters;      // that increments return
+    struct command_completion completion;  // of the commit, unless it must be retried
 };
 void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct slice commit,
                      struct hlc_ts now, struct apply__verdict *out);

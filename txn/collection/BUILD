@@ -22,6 +22,7 @@ lightcone_cc_library(
         "//dataplane/codec:json",
         "//dataplane/codec:tuple",
         "//dataplane/shard",
+        "//txn/command",
     ],
 )
 
@@ -38,6 +39,7 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/codec:json",
+        "//dataplane/codec:tuple",
         "//dataplane/hlc",
         "//dataplane/port",
         "//dataplane/shard",

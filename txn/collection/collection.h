@@ -23,6 +23,13 @@ enum {
 
 struct collection_service;
 
+// What a node below version 14 knows of an upgrade, after which others would rely on its guard.
+enum collection_upgrade {
+    COLLECTION_UPGRADE_NONE,
+    COLLECTION_UPGRADE_UNKNOWN,  // its catalog is not fresh, so one may have excluded it
+    COLLECTION_UPGRADE_BEGUN,    // and may have ended
+};
+
 struct collection_config {
     const struct env *env;
     struct hlc_clock *hlc;
@@ -30,8 +37,7 @@ struct collection_config {
     size_t commit_size_max;  // of a commit with its entries; 0 = SHARD_COMMIT_SIZE_MAX
     size_t memory_size_max;  // a fair pool for all calls; 0 = 256 MiB
     size_t cache_size_max;   // for schemas; 0 = 8 MiB
-    // Whether other nodes may use version 14 although this one does not. They rely on the guard.
-    bool (*may_be_upgraded)(void *ctx);
+    enum collection_upgrade (*upgrade)(void *ctx);
     void *ctx;
 };
 

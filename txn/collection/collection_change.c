@@ -6,8 +6,9 @@
 //   drop     drop <-----+
 //              +--> delete entries, batch by batch; the last batch forgets the ID
 //
-// All progress is stored, in the schema and in the backfill's position. So any caller can go on
+// All progress is stored, in the schema and in the index's position. So any caller can go on
 // after a crash, and of two concurrent callers the one that loses a conflict skips ahead.
+#include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/collection/collection_audit.h"
@@ -47,7 +48,6 @@ struct change {
     bool has_changed;
     uint64_t indexed_count;
     // The backfill.
-    struct buf position_key;
     struct buf position;  // the stored key of the last document done; empty = none
     struct listing listing;
     uint32_t batch_count;
@@ -56,8 +56,7 @@ struct change {
     bool has_failed;
     struct collection_rejection failure;
     // The deletion.
-    uint64_t sweep_id;
-    struct buf sweep_start, sweep_end;
+    uint64_t sweep_id;  // of the index whose position each attempt reads; 0 = none
     struct slice reading[2];
 };
 
@@ -68,12 +67,9 @@ static void release(void *state) {
     collection__audit_deinit(&self->audit);
     collection__keys_deinit(&self->keys);
     collection_schema_unref(self->schema);
-    buf_deinit(&self->position_key);
     buf_deinit(&self->position);
     buf_deinit(&self->listing.keys);
     buf_deinit(&self->listing.start);
-    buf_deinit(&self->sweep_start);
-    buf_deinit(&self->sweep_end);
 }
 
 static void finish(struct collection_op *op, bool is_done) {
@@ -105,11 +101,28 @@ static void report_failure(struct collection_op *op, bool has_entries) {
     collection__refuse(op, STATUS_INVALID_ARGUMENT, &self->failure);
 }
 
+// Returns the end of an index's keys. Without its last byte, it is the key of the position.
+static struct slice end_of_index(struct collection_op *op, uint64_t id) {
+    const struct change *self = op->state;
+    struct buf *key = &op->service->key;
+    buf_reset(key);
+    enum status st = collection_key_index(key, self->keys.root, id);
+    if (st == STATUS_OK) { st = collection_key_end(key); }
+    ASSERT(st == STATUS_OK);
+    return collection__copy(op, buf_slice(key));
+}
+
+static struct slice position_key_of(struct collection_op *op, uint64_t id) {
+    const struct slice end = end_of_index(op, id);
+    return slice_make(end.data, end.size - 1);
+}
+
 static void on_swept(struct collection_op *op) {
     struct change *self = op->state;
     self->has_progressed = true;
-    collection__set_key(&self->sweep_start, op->resume);
-    if (op->resume.size == 0) { self->sweep_id = 0; }
+    if (op->resume.size == 0 && self->schema->dropped_count > 1) {
+        self->sweep_id = self->schema->dropped[1];
+    }
     collection__begin(op, true, inspect);
 }
 
@@ -125,6 +138,12 @@ static void delete_entries(struct collection_op *op) {
         const struct command_mutation mutation = {COMMAND_DELETE, .key = op->rows[i].key};
         if (!collection__buffer(op, &mutation)) { return; }
     }
+    struct command_mutation position = {COMMAND_DELETE, .key = position_key_of(op, self->sweep_id)};
+    if (op->resume.size > 0) {
+        position.kind = COMMAND_PUT;
+        position.value = shard_user_key(op->resume);
+    }
+    if (!collection__buffer(op, &position)) { return; }
     if (op->resume.size == 0 &&
         !collection__buffer_schema(op,
                                    collection_schema_forget(self->schema, &self->sweep_id, 1))) {
@@ -133,23 +152,27 @@ static void delete_entries(struct collection_op *op) {
     collection__commit(op, on_swept);
 }
 
+// The position of a drop is the first key that may remain. Without it, each call would cross the
+// empty shards and the tombstones again, and might never get further. That of a backfill, which
+// lies outside the index, counts as none.
 static void sweep(struct collection_op *op, uint64_t id) {
     struct change *self = op->state;
     if (id != self->sweep_id) {
         self->sweep_id = id;
-        buf_reset(&self->sweep_end);
-        enum status st = collection_key_index(&self->sweep_end, self->keys.root, id);
-        collection__set_key(&self->sweep_start, buf_slice(&self->sweep_end));
-        if (st == STATUS_OK) { st = collection_key_end(&self->sweep_end); }
-        if (st != STATUS_OK) {
-            collection__fail_memory(op);
-            return;
-        }
+        collection__begin(op, true, inspect);
+        return;
     }
-    const struct collection_scan scan = {.start = buf_slice(&self->sweep_start),
-                                         .end = buf_slice(&self->sweep_end),
-                                         .row_limit = BATCH_DELETES_MAX,
-                                         .is_keys_only = true};
+    struct collection_scan scan = {op->rows[1].key, end_of_index(op, id), BATCH_DELETES_MAX,
+                                   .is_keys_only = true};
+    const struct slice position = op->rows[1].value;
+    if (position.size <= SHARD_USER_KEY_SIZE_MAX &&
+        slice_compare(position, shard_user_key(scan.start)) > 0 &&
+        slice_compare(position, shard_user_key(scan.end)) < 0) {
+        uint8_t *key = collection__alloc(op, SHARD_KEYSPACE_PREFIX_SIZE + position.size);
+        memcpy(key, scan.start.data, SHARD_KEYSPACE_PREFIX_SIZE);
+        memcpy(key + SHARD_KEYSPACE_PREFIX_SIZE, position.data, position.size);
+        scan.start = slice_make(key, SHARD_KEYSPACE_PREFIX_SIZE + position.size);
+    }
     collection__scan(op, &scan, delete_entries);
 }
 
@@ -162,7 +185,7 @@ static void on_changed(struct collection_op *op) {
 
 static void drop(struct collection_op *op, const struct collection_index *index) {
     struct change *self = op->state;
-    self->index_id = index->id;
+    self->index_id = self->sweep_id = index->id;
     if (collection__buffer_schema(op, collection_schema_drop(self->schema, index->id))) {
         collection__commit_change(op, self->keys.root, on_changed);
     }
@@ -266,7 +289,7 @@ static void on_complete(struct collection_op *op) {
 static void complete(struct collection_op *op) {
     struct change *self = op->state;
     const struct command_mutation mutation = {COMMAND_DELETE,
-                                              .key = buf_slice(&self->position_key)};
+                                              .key = position_key_of(op, self->index_id)};
     if (collection__buffer(op, &mutation) &&
         collection__buffer_schema(op, collection_schema_complete(self->schema, self->index_id))) {
         collection__commit(op, on_complete);
@@ -305,7 +328,7 @@ static void commit_batch(struct collection_op *op) {
         complete(op);
         return;
     }
-    const struct command_mutation put = {COMMAND_PUT, buf_slice(&self->position_key),
+    const struct command_mutation put = {COMMAND_PUT, position_key_of(op, self->index_id),
                                          .value = shard_user_key(last)};
     if (collection__buffer(op, &put) &&
         (!audit->needs_raise ||
@@ -339,14 +362,7 @@ static void read_batch(struct collection_op *op) {
 // Returns whether the position has moved. One that is not a document's key counts as none.
 static bool take_position(struct collection_op *op, const struct command_row *row) {
     struct change *self = op->state;
-    const struct slice prefix = shard_user_key(self->keys.documents);
-    struct slice key = SLICE_EMPTY;
-    if (row->found && slice_has_prefix(row->value, prefix)) {
-        const struct slice primary =
-            slice_make(row->value.data + prefix.size, row->value.size - prefix.size);
-        key = collection__document_key(op, &self->keys, primary);
-    }
-    if (slice_compare(key, self->keys.documents_end) >= 0) { key = SLICE_EMPTY; }
+    const struct slice key = collection__key_of_position(op, &self->keys, row->value);
     const bool has_moved = !slice_equal(key, buf_slice(&self->position));
     collection__set_key(&self->position, key);
     return has_moved;
@@ -378,6 +394,32 @@ static void backfill(struct collection_op *op, const struct command_row *positio
 
 // --- Creating
 
+static void check_unused(struct collection_op *op, struct slice start);
+
+// Keys from before the index would pass for its entries, or for its position.
+static void on_unused_page(struct collection_op *op) {
+    const struct change *self = op->state;
+    if (op->row_count > 0) {
+        const struct slice prefix = position_key_of(op, self->schema->next_id);
+        collection__fail(op, STATUS_FAILED_PRECONDITION,
+                         "other keys already use the range of the new index; delete the prefix %s "
+                         "first",
+                         collection_show_tuple(shard_user_key(prefix)).text);
+    } else if (op->resume.size > 0) {
+        check_unused(op, op->resume);
+    } else {
+        collection__commit_change(op, self->keys.root, on_changed);
+    }
+}
+
+static void check_unused(struct collection_op *op, struct slice start) {
+    const struct change *self = op->state;
+    const struct collection_scan scan = {start, end_of_index(op, self->schema->next_id), 1,
+                                         .is_keys_only = true};
+    op->is_peeking = false;
+    collection__scan(op, &scan, on_unused_page);
+}
+
 static void add(struct collection_op *op) {
     struct change *self = op->state;
     const uint32_t keyspace = shard_keyspace_of(self->keys.root);
@@ -400,7 +442,7 @@ static void add(struct collection_op *op) {
     if (st != STATUS_OK) {
         collection__refuse_or_fail(op, st, &why);
     } else if (collection__buffer_schema(op, added)) {
-        collection__commit_change(op, self->keys.root, on_changed);
+        check_unused(op, position_key_of(op, self->schema->next_id));
     }
 }
 
@@ -458,15 +500,11 @@ static void take_schema(struct collection_op *op) {
 
 static void inspect(struct collection_op *op) {
     struct change *self = op->state;
-    const bool has_position = !op->call->change.is_drop && self->index_id != 0;
-    if (has_position && self->position_key.size == 0 &&
-        collection_key_index(&self->position_key, self->keys.root, self->index_id) != STATUS_OK) {
-        collection__fail_memory(op);
-        return;
-    }
+    const uint64_t id =
+        op->call->change.is_drop || self->has_failed ? self->sweep_id : self->index_id;
     self->reading[0] = self->keys.schema;
-    self->reading[1] = buf_slice(&self->position_key);
-    collection__read(op, self->reading, has_position ? 2 : 1, take_schema);
+    if (id != 0) { self->reading[1] = position_key_of(op, id); }
+    collection__read(op, self->reading, id != 0 ? 2 : 1, take_schema);
 }
 
 void collection__change(struct collection_op *op) {
@@ -475,11 +513,8 @@ void collection__change(struct collection_op *op) {
     collection__keys_init(&self->keys, op->call->root);
     self->audit.keys = &self->keys;
     self->audit.repairs = true;
-    struct buf *keys[] = {&self->position_key, &self->position, &self->listing.start,
-                          &self->sweep_start, &self->sweep_end};
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
-        buf_init(keys[i], SHARD_KEY_SIZE_MAX);
-    }
+    buf_init(&self->position, SHARD_KEY_SIZE_MAX);
+    buf_init(&self->listing.start, SHARD_KEY_SIZE_MAX);
     buf_init(&self->listing.keys, COMMAND_PAYLOAD_SIZE_MAX);
     self->index_id = op->call->change.index_id;
     self->batch_count = BATCH_DOCUMENTS_MAX;

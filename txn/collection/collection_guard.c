@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // The guard for raw commits. It checks the state that a commit would leave, in four phases over its
 // mutations. It notes the documents and checks the range deletes, derives the documents' entries,
-// checks the entries that the commit writes itself, and finally its changes to schemas.
+// checks the entries that the commit writes itself, and then its changes to schemas. Last come any
+// documents that it passes in a backfill.
 #include "txn/collection/collection_guard.h"
 
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/shard/shard_home.h"
+#include "txn/collection/collection_rows.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 // --- Which commits are guarded
@@ -38,12 +41,10 @@ static bool is_concerned(const struct command_mutation *mutation) {
 
 // Most commits are told apart by one byte of their lowest or highest key.
 static bool may_be_concerned(const struct router_call *call) {
-    enum { AT = SHARD_KEYSPACE_PREFIX_SIZE, STRING_CODE = 0x02 };
     const struct slice high = call->key_high.size > 0 ? call->key_high : call->key;
-    if (call->key.size > AT && call->key.data[AT] > STRING_CODE) { return false; }
-    if (high.size > AT && high.data[AT] < STRING_CODE) { return false; }
-    return high.data != call->key.data ||
-           collection_key_classify(call->key).kind != COLLECTION_KEY_OTHER;
+    return command_may_hold_collection(call->key, high) &&
+           (high.data != call->key.data ||
+            collection_key_classify(call->key).kind != COLLECTION_KEY_OTHER);
 }
 
 // A restore copies a snapshot, and its shards check the run against their fence.
@@ -54,6 +55,37 @@ static bool needs_guard(const struct router_call *call) {
         if (is_concerned(&mutation)) { return reader.restore.id == 0 || reader.restore.run == 0; }
     }
     return false;
+}
+
+// The clients of release 0.5 validate the schema in each commit, and write the entries themselves.
+static bool validates_schema(const struct router_call *call) {
+    struct command_commit_reader reader;
+    enum status st = command_commit_open(&reader, call->payload);
+    bool is_found = false;
+    for (uint32_t i = 0; st == STATUS_OK && !is_found && i < reader.read_count; i++) {
+        struct command_span read = {0};
+        st = command_commit_next_read(&reader, &read);
+        is_found = command_is_schema_key(read.start);
+    }
+    for (uint32_t i = 0; st == STATUS_OK && !is_found && i < reader.condition_count; i++) {
+        struct command_condition condition = {0};
+        st = command_commit_next_condition(&reader, &condition);
+        is_found = command_is_schema_key(condition.key);
+    }
+    return is_found;
+}
+
+// Below version 14, returns why the commit must wait because others may rely on the guard, or NULL.
+static const char *reason_to_wait(const struct collection_config *config,
+                                  const struct router_call *call) {
+    const enum collection_upgrade upgrade = config->upgrade(config->ctx);
+    if (upgrade == COLLECTION_UPGRADE_NONE || !needs_guard(call)) { return NULL; }
+    if (upgrade == COLLECTION_UPGRADE_BEGUN) {
+        return "this node has yet to catch up with the cluster's upgrade";
+    }
+    return validates_schema(call) ? NULL
+                                  : "this node's catalog may be out of date, so it cannot tell "
+                                    "whether a raw write must maintain a collection's indexes";
 }
 
 // --- Refusals
@@ -182,10 +214,12 @@ static bool check_index_key(struct collection_plan *plan, const struct collectio
         return is_delete || key.index_id < schema->next_id || refuse_entry(plan, scope, NULL);
     }
     if (key.kind == COLLECTION_KEY_POSITION) {
-        return is_delete || collection__is_careful_put(plan, mutation) ||
-               collection__refuse_raw(plan, scope, entry.index,
-                                      "this key is the position of its backfill; resume that "
-                                      "with create_index");
+        if (is_delete) { return true; }
+        return collection__is_careful_put(plan, mutation)
+                   ? collection__check_backfill(plan, scope, key.index_id, &mutation->value)
+                   : collection__refuse_raw(plan, scope, entry.index,
+                                            "this key is the position of its backfill; resume "
+                                            "that with create_index");
     }
     if (is_delete) { return check_entry_delete(plan, scope, entry); }
     return mutation->kind == COMMAND_PUT ? check_entry_put(plan, scope, mutation, entry)
@@ -208,6 +242,55 @@ static enum status index_prefix(struct buf *out, struct slice root) {
     return collection_key_index(out, root, 0);
 }
 
+static int compare_starts(const void *left, const void *right) {
+    return slice_compare(((const struct command_span *)left)->start,
+                         ((const struct command_span *)right)->start);
+}
+
+// A merge keeps what its key held, so it gets an empty span.
+static const struct command_span *written_spans(struct collection_plan *plan) {
+    struct collection_guarding *self = plan->op->state;
+    const uint32_t count = plan->commit.mutation_count;
+    if (self->written != NULL) { return self->written; }
+    self->written = collection__alloc(plan->op, count * sizeof(self->written[0]));
+    for (uint32_t i = 0; i < count; i++) {
+        const struct command_mutation *mutation = &plan->commit.mutations[i];
+        const struct slice key = mutation->key;
+        if (mutation->kind == COMMAND_DELETE_RANGE) {
+            self->written[i] = (struct command_span){key, mutation->value};
+        } else if (mutation->kind == COMMAND_PUT || mutation->kind == COMMAND_DELETE) {
+            self->written[i] = (struct command_span){key, collection__key_after(plan->op, key)};
+        }
+    }
+    qsort(self->written, count, sizeof(self->written[0]), compare_starts);
+    return self->written;
+}
+
+// Whether the commit leaves none of the collection's old keys, and deletes its schema by a range.
+// A transaction splits its range delete around each key that it writes afterward.
+static bool clears(struct collection_plan *plan, const struct collection_scope *scope) {
+    const struct command_span *spans = written_spans(plan);
+    const uint32_t count = plan->commit.mutation_count;
+    struct slice reached = collection__key(plan->op, scope->root, document_prefix);
+    (void)collection__is_tired(plan->op, count);
+    for (uint32_t i = 0; i < count && slice_compare(spans[i].start, reached) <= 0; i++) {
+        if (slice_compare(spans[i].end, reached) > 0) { reached = spans[i].end; }
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (slice_equal(plan->commit.mutations[i].key, scope->key) &&
+            plan->commit.mutations[i].kind != COMMAND_DELETE_RANGE) {
+            return false;
+        }
+    }
+    return slice_compare(reached, scope->key) > 0;
+}
+
+static bool refuse_cut(struct collection_plan *plan, struct collection_scope *scope,
+                       const char *text) {
+    scope->is_cleared = scope->is_cleared || clears(plan, scope);
+    return scope->is_cleared || collection__refuse_raw(plan, scope, NULL, text);
+}
+
 static bool check_cut(struct collection_plan *plan, const struct command_mutation *range,
                       struct slice root) {
     if (root.size == 0) { return true; }
@@ -218,9 +301,9 @@ static bool check_cut(struct collection_plan *plan, const struct command_mutatio
     if (!collection__has_indexes(scope)) {
         return !has_schema || !collection__has_dropped(scope) ||
                slice_compare(range->key, collection__key(plan->op, root, index_prefix)) <= 0 ||
-               collection__refuse_raw(plan, scope, NULL,
-                                      "its schema cannot be deleted while a dropped index may "
-                                      "have entries; call drop_index again first");
+               refuse_cut(plan, scope,
+                          "its schema cannot be deleted while a dropped index may "
+                          "have entries; call drop_index again first");
     }
     const struct collection_schema *schema = scope->content.schema;
     bool is_harmful =
@@ -228,10 +311,9 @@ static bool check_cut(struct collection_plan *plan, const struct command_mutatio
     for (uint32_t i = 0; i < schema->index_count; i++) {
         is_harmful |= meets_prefix(range, schema->indexes[i].prefix);
     }
-    return !is_harmful ||
-           collection__refuse_raw(plan, scope, NULL,
-                                  "a range delete must cover the whole collection; drop its "
-                                  "indexes first, or delete the documents by key");
+    return !is_harmful || refuse_cut(plan, scope,
+                                     "a range delete must cover the whole collection; drop its "
+                                     "indexes first, or delete the documents by key");
 }
 
 // --- Passes
@@ -268,6 +350,7 @@ static void note_mutation(struct collection_plan *plan, const struct command_mut
 }
 
 // A transaction may have derived the entry before its index was dropped. It would stay forever.
+// Such a transaction has reads, because DocWrite sees to that.
 static bool may_be_orphan(const struct collection_plan *plan, const struct collection_scope *scope,
                           const struct command_mutation *mutation, struct collection_key key) {
     const struct collection_schema *schema = scope->content.schema;
@@ -288,7 +371,12 @@ static bool take(struct collection_plan *plan, uint32_t item) {
     const struct collection_key key = classify(mutation);
     if (key.kind == COLLECTION_KEY_OTHER) { return true; }
     struct collection_scope *scope = collection__scope(plan, key.root);
-    if (may_be_orphan(plan, scope, mutation, key)) { (void)collection__read_scope(plan, scope); }
+    if (scope->is_cleared) { return true; }
+    const bool moves_position = key.kind == COLLECTION_KEY_POSITION &&
+                                mutation->kind == COMMAND_PUT && collection__has_indexes(scope);
+    if (moves_position || may_be_orphan(plan, scope, mutation, key)) {
+        (void)collection__read_scope(plan, scope);
+    }
     const bool is_schema = key.kind == COLLECTION_KEY_SCHEMA;
     if (!is_schema && !collection__has_indexes(scope)) {
         // The same commit may delete the schema, which needs to know that these keys go too.
@@ -315,9 +403,13 @@ static bool take_item(struct collection_plan *plan, uint32_t item) {
         self->change = (struct collection_raw_change){0};
         plan->item_count = count;
     }
-    const bool is_accepted = take(plan, item);
+    const bool is_accepted = item < PHASE_COUNT * count
+                                 ? take(plan, item)
+                                 : collection__take_passed(plan, item - (PHASE_COUNT * count));
     // Keys that only resemble a collection's need no further phase.
-    if (plan->cells != NULL) { plan->item_count = PHASE_COUNT * count; }
+    if (plan->cells != NULL) {
+        plan->item_count = (PHASE_COUNT * count) + self->change.passed_count;
+    }
     return is_accepted;
 }
 
@@ -351,7 +443,9 @@ static void begin(struct collection_plan *plan) {
                                            reader.restore};
     plan->item_count = reader.mutation_count;
     plan->ranges = NULL;
-    ((struct collection_guarding *)op->state)->has_noted_checks = false;
+    struct collection_guarding *self = op->state;
+    self->has_noted_checks = false;
+    self->written = NULL;
     // The client has derived its own entries from this snapshot.
     if (reader.snapshot.v != 0) {
         op->level =
@@ -406,7 +500,7 @@ static void on_rejected(struct collection_op *op) {
 
 static void start(struct collection_op *op) {
     static const struct collection_planner planner = {begin, take_item, collection__submit_change,
-                                                      on_rejected, collection__sweep};
+                                                      on_rejected, collection__end};
     struct collection_plan *plan =
         collection__plan_create(op, sizeof(struct collection_guarding), &planner);
     plan->original = ((const struct collection_guard *)(const void *)op->call)->original;
@@ -420,26 +514,24 @@ static void on_done(struct collection_call *call, const struct collection_result
     struct collection_guard *guard = (struct collection_guard *)(void *)call;
     struct router_call *original = guard->original;
     HASH_DEL(guard->service->guards, guard);
-    original->done(original, guard->sweep.has_begun ? &guard->sweep.result : &result->base);
-    buf_deinit(&guard->sweep.outcome);
-    buf_deinit(&guard->sweep.keys);
+    original->done(original, &result->base);
+    collection__passed_deinit(&guard->passed);
     mem_free(guard);
 }
 
 void collection_admit(struct collection_service *self, struct router_call *call,
                       enum gateway_rate_mode mode) {
     const struct collection_config *config = &self->config;
+    const bool is_candidate = call->kind == COMMAND_COMMIT && may_be_concerned(call);
     const bool has_version = env_has_version(config->env, CLUSTER_VERSION_COLLECTIONS);
-    if (call->kind != COMMAND_COMMIT || !may_be_concerned(call) ||
-        !(has_version || config->may_be_upgraded(config->ctx)) || !needs_guard(call)) {
-        gateway_admit(config->gateway, call, mode);
+    const char *reason = is_candidate && !has_version ? reason_to_wait(config, call) : NULL;
+    if (reason != NULL) {
+        call->done(
+            call, &(struct router_result){STATUS_UNAVAILABLE, .detail = slice_from_string(reason)});
         return;
     }
-    if (!has_version) {
-        const struct router_result result = {
-            STATUS_UNAVAILABLE,
-            .detail = SLICE_LITERAL("this node has yet to catch up with the cluster's upgrade")};
-        call->done(call, &result);
+    if (!is_candidate || !has_version || !needs_guard(call)) {
+        gateway_admit(config->gateway, call, mode);
         return;
     }
     struct collection_guard *guard = mem_alloc(sizeof(*guard));

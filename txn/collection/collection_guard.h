@@ -7,17 +7,18 @@
 #include "txn/collection/collection_plan.h"
 #include "txn/command/command_completion.h"
 
-// The deletion of the entries that a commit has left behind.
-struct collection_sweep {
-    bool has_begun;
-    struct router_result result;  // of the commit
-    struct buf outcome;           // its payload
-    struct buf keys;              // encoded slices
-    // Of the current batch.
-    size_t start, end;  // in `keys`
-    uint32_t count;
-    struct command_row *entries;
-    uint32_t *holders;  // the position of each entry's document among the rows
+// The documents that a raw step of a backfill passes, and that are no newer than the schema. Any
+// others got their entries when they were written. It outlasts attempts.
+struct collection_passed {
+    bool is_complete;
+    struct hlc_ts schema_version;
+    struct hlc_ts snapshot;
+    struct buf after;  // the old position's document; empty = none
+    struct buf start;  // of the next scan
+    struct buf end;
+    struct bytes **keys;
+    uint32_t count, capacity;
+    size_t size;  // of the keys
 };
 
 // Stands in for a client's commit.
@@ -25,7 +26,7 @@ struct collection_guard {
     struct collection_call call;  // its `root` is the commit's lowest key
     struct collection_service *service;
     struct router_call *original;
-    struct collection_sweep sweep;
+    struct collection_passed passed;
     struct table_handle hh;
 };
 
@@ -33,6 +34,11 @@ struct collection_guard {
 struct collection_raw_change {
     struct slice first_root, last_root;  // of those that gain or lose an index; empty = none
     uint32_t checked_count;              // of the plan's ranges, which must end up empty
+    // The backfill that it advances or completes; NULL = none.
+    const struct collection_scope *scope;
+    const struct collection_index *index;
+    bool needs_list;        // of the documents that it passes
+    uint32_t passed_count;  // in a list that is ready
 };
 
 // The op's state.
@@ -40,6 +46,7 @@ struct collection_guarding {
     struct collection_plan plan;
     struct collection_raw_change change;  // of the current pass
     bool has_noted_checks;
+    struct command_span *written;  // its keys and ranges, by start; NULL until they are needed
 };
 
 // --- collection_guard.c
@@ -48,10 +55,17 @@ struct collection_guarding {
 bool collection__refuse_raw(struct collection_plan *plan, const struct collection_scope *scope,
                             const struct collection_index *index, const char *text);
 
-// --- collection_sweep.c
+// --- collection_guard_backfill.c
 
-// Takes the commit's final result, and ends the call once any deferred entries are deleted.
-void collection__sweep(struct collection_op *op, const struct router_result *result);
+// Checks a step that moves the position of a backfill to the value `position`, or with NULL marks
+// the index ready. The scope must have read its schema.
+bool collection__check_backfill(struct collection_plan *plan, const struct collection_scope *scope,
+                                uint64_t index_id, const struct slice *position);
+// Lists the documents that the step passes, and begins the plan again.
+void collection__list_passed(struct collection_op *op);
+// Writes the entries of one of them.
+bool collection__take_passed(struct collection_plan *plan, uint32_t number);
+void collection__passed_deinit(struct collection_passed *self);
 
 // --- collection_guard_schema.c
 

@@ -55,6 +55,35 @@ static bool refuse_change(struct collection_plan *plan, const struct collection_
                                   "with create_index and drop_index");
 }
 
+static bool is_within(struct command_span range, struct slice key) {
+    return slice_compare(range.start, key) <= 0 && slice_compare(key, range.end) < 0;
+}
+
+static bool is_in_deleted_range(const struct collection_plan *plan, struct slice key) {
+    for (uint32_t i = 0; i < plan->commit.mutation_count; i++) {
+        const struct command_mutation *mutation = &plan->commit.mutations[i];
+        if (mutation->kind == COMMAND_DELETE_RANGE &&
+            is_within((struct command_span){mutation->key, mutation->value}, key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// An interrupted drop by IndexChange has a position, which the client may not have seen.
+static void delete_positions(struct collection_plan *plan, const struct collection_schema *before,
+                             const struct collection_schema *after) {
+    struct buf *key = &plan->op->service->key;
+    for (uint32_t i = 0; i < before->dropped_count; i++) {
+        buf_reset(key);
+        if (!collection_schema_is_dropped(after, before->dropped[i]) &&
+            collection_key_index(key, before->root, before->dropped[i]) == STATUS_OK &&
+            !is_in_deleted_range(plan, buf_slice(key))) {
+            collection__set(collection__cell(plan, buf_slice(key)), (struct collection_holding){0});
+        }
+    }
+}
+
 static bool check_step(struct collection_plan *plan, struct collection_scope *scope,
                        const struct command_mutation *mutation) {
     struct collection_schema *before = scope->content.schema != NULL
@@ -67,12 +96,16 @@ static bool check_step(struct collection_plan *plan, struct collection_scope *sc
     collection__set(
         collection__cell(plan, scope->key),
         (struct collection_holding){true, .value = collection__copy(plan->op, step.after->text)});
+    if (step.kind == COLLECTION_STEP_FORGET) {
+        delete_positions(plan, scope->content.schema, step.after);
+    }
     collection_schema_unref(step.after);
     if (step.kind == COLLECTION_STEP_ADD) { need_empty(plan, scope->root, step.index_id); }
     if (step.kind == COLLECTION_STEP_ADD || step.kind == COLLECTION_STEP_DROP) {
         need_cutoff(plan, scope->root);
     }
-    return true;
+    return step.kind != COLLECTION_STEP_COMPLETE ||
+           collection__check_backfill(plan, scope, step.index_id, NULL);
 }
 
 static bool writes_a_schema(struct collection_plan *plan, const struct collection_scope *scope,
@@ -121,10 +154,6 @@ static void refuse_range(struct collection_plan *plan, struct slice key) {
                                            : "other keys already use the range of the new index; "
                                              "delete them first");
     collection__plan_reject(plan);
-}
-
-static bool is_within(struct command_span range, struct slice key) {
-    return slice_compare(range.start, key) <= 0 && slice_compare(key, range.end) < 0;
 }
 
 // Returns a key of the range that the commit adds, or nothing.
@@ -192,7 +221,9 @@ void collection__submit_change(struct collection_op *op) {
     struct collection_guarding *self = op->state;
     struct collection_plan *plan = &self->plan;
     const struct collection_raw_change *change = &self->change;
-    if (change->checked_count < plan->range_count) {
+    if (change->needs_list) {
+        collection__list_passed(op);
+    } else if (change->checked_count < plan->range_count) {
         const struct command_span range = plan->ranges[change->checked_count];
         const struct slice added = find_added(plan, range);
         (void)collection__is_tired(op, plan->commit.mutation_count + HASH_COUNT(plan->cells));

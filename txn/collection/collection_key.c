@@ -7,7 +7,7 @@
 #include "dataplane/base/utf8.h"
 #include "dataplane/codec/json_number.h"
 #include "dataplane/codec/json_scan.h"
-#include "dataplane/codec/tuple.h"
+#include "txn/command/command_completion.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -15,9 +15,7 @@
 #include <string.h>
 
 enum {
-    CODE_STRING = 0x02,
     CODE_ZERO = 0x14,  // A positive integer adds its size.
-    ESCAPE = 0xff,     // After a zero byte, it continues a string.
     ROOT_SIZE_MAX = SHARD_KEY_SIZE_MAX - 32,
     SHOWN_BYTES_MAX = 48,
 };
@@ -78,18 +76,6 @@ enum status collection_key_end(struct buf *out) {
 
 // --- Classifying
 
-// Returns the size of the packed string that the bytes begin with; 0 if there is none.
-static size_t string_size(struct slice bytes) {
-    if (bytes.size == 0 || bytes.data[0] != CODE_STRING) { return 0; }
-    for (size_t at = 1; at < bytes.size; at++) {
-        const uint8_t *zero = memchr(bytes.data + at, 0, bytes.size - at);
-        if (zero == NULL) { break; }
-        at = (size_t)(zero - bytes.data) + 1;
-        if (at == bytes.size || bytes.data[at] != ESCAPE) { return at; }
-    }
-    return 0;
-}
-
 static void classify_index(struct collection_key *self, struct slice rest) {
     const size_t size = rest.size > 0 ? (size_t)rest.data[0] - CODE_ZERO : 0;
     if (size == 0 || size > sizeof(uint64_t) || size >= rest.size || rest.data[1] == 0) { return; }
@@ -106,17 +92,17 @@ static void classify_index(struct collection_key *self, struct slice rest) {
 struct collection_key collection_key_classify(struct slice key) {
     struct collection_key self = {.kind = COLLECTION_KEY_OTHER};
     if (!collection_key_is_candidate(key)) { return self; }
-    const size_t name_size = string_size(after(key, SHARD_KEYSPACE_PREFIX_SIZE));
+    const size_t name_size = tuple_string_size(after(key, SHARD_KEYSPACE_PREFIX_SIZE));
     if (name_size == 0) { return self; }
     self.root = slice_make(key.data, SHARD_KEYSPACE_PREFIX_SIZE + name_size);
     const struct slice rest = after(key, self.root.size);
-    const struct slice word = slice_make(rest.data, string_size(rest));
+    const struct slice word = slice_make(rest.data, tuple_string_size(rest));
     if (slice_equal(word, DOCUMENT)) {
         self.kind = COLLECTION_KEY_DOCUMENT;
         self.rest = after(rest, word.size);
     } else if (slice_equal(word, INDEX)) {
         classify_index(&self, after(rest, word.size));
-    } else if (slice_equal(rest, SCHEMA)) {
+    } else if (command_is_schema_key(key)) {
         self.kind = COLLECTION_KEY_SCHEMA;
     }
     return self;
@@ -162,7 +148,7 @@ static bool unpack_integer(struct slice primary, int64_t *out) {
 }
 
 static bool unpack_text(struct slice primary, struct buf *scratch, struct slice *out) {
-    if (string_size(primary) != primary.size) { return false; }
+    if (tuple_string_size(primary) != primary.size) { return false; }
     *out = slice_make(primary.data + 1, primary.size - 2);
     if (memchr(out->data, 0, out->size) == NULL) { return utf8_is_valid(*out); }
     struct tuple_item item;

@@ -9,6 +9,7 @@
 // See:        docs/internals/protocols/collections.md
 #pragma once
 
+#include "dataplane/codec/tuple.h"
 #include "dataplane/shard/shard.h"
 #include "txn/collection/collection_rejection.h"
 
@@ -47,7 +48,8 @@ struct collection_key {
 
 // False for every key that does not begin with a packed string.
 static inline bool collection_key_is_candidate(struct slice key) {
-    return key.size > SHARD_KEYSPACE_PREFIX_SIZE && key.data[SHARD_KEYSPACE_PREFIX_SIZE] == 0x02;
+    return key.size > SHARD_KEYSPACE_PREFIX_SIZE &&
+           key.data[SHARD_KEYSPACE_PREFIX_SIZE] == TUPLE_CODE_STRING;
 }
 // Takes any bytes, and never allocates.
 struct collection_key collection_key_classify(struct slice key);

@@ -53,6 +53,7 @@ struct collection_scope {
     struct collection_cell *cell;  // the content is read through this; NULL = it is cached
     bool is_known;
     bool must_check;  // the commit validates the schema key, even if the content is trusted
+    bool is_cleared;  // a raw commit replaces or deletes all of its keys
     struct table_handle hh;
 };
 
@@ -80,9 +81,8 @@ struct collection_plan {
     uint32_t item_count;
 
     bool guesses;
-    bool reads_schemas;   // instead of using the cache
-    bool prefers_trust;   // because assumptions would exceed the limit on operations
-    bool defers_entries;  // the latest commit leaves the deletion of entries to a sweep
+    bool reads_schemas;  // instead of using the cache
+    bool prefers_trust;  // because assumptions would exceed the limit on operations
 
     struct collection_cell *cells;  // in the order of their first use
     struct collection_scope *scopes;
@@ -133,10 +133,6 @@ const struct collection_holding *collection__current(struct collection_plan *sel
                                                      const struct collection_holding *guess);
 void collection__set(struct collection_cell *cell, struct collection_holding holding);
 struct command_mutation collection__mutation_of(const struct collection_cell *cell);
-// Whether the plan, and not a raw commit itself, deletes the key.
-static inline bool collection__is_derived_delete(const struct collection_cell *cell) {
-    return cell->requested == NULL && cell->is_written && !cell->written.is_found;
-}
 
 // Returns a name's scope, whose content may not be known until the next pass.
 struct collection_scope *collection__scope(struct collection_plan *self, struct slice root);

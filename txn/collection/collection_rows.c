@@ -48,6 +48,20 @@ struct slice collection__document_key(struct collection_op *op, const struct col
     return slice_make(key, size);
 }
 
+struct slice collection__key_of_position(struct collection_op *op,
+                                         const struct collection_keys *keys, struct slice value) {
+    const struct slice prefix = shard_user_key(keys->documents);
+    if (!slice_has_prefix(value, prefix)) { return SLICE_EMPTY; }
+    const struct slice key = collection__document_key(
+        op, keys, slice_make(value.data + prefix.size, value.size - prefix.size));
+    return slice_compare(key, keys->documents_end) < 0 ? key : SLICE_EMPTY;
+}
+
+struct slice collection__key_after(struct collection_op *op, struct slice key) {
+    return slice_make(memcpy(collection__alloc(op, key.size + 1), key.data, key.size),
+                      key.size + 1);
+}
+
 void collection__keys_of_entries(struct collection_op *op, const struct collection_keys *keys,
                                  const struct command_row *entries, uint32_t count,
                                  struct slice *out) {

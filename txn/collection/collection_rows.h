@@ -32,6 +32,13 @@ static inline struct slice collection__primary_of(const struct collection_keys *
                       document_key.size - keys->documents.size);
 }
 
+// Returns the key of the document that a backfill's position names, or an empty slice if its value
+// is not such a key.
+struct slice collection__key_of_position(struct collection_op *op,
+                                         const struct collection_keys *keys, struct slice value);
+// Returns the lowest key above this one.
+struct slice collection__key_after(struct collection_op *op, struct slice key);
+
 // Fills `out` with the key of the document that each entry names. An entry whose value cannot be a
 // primary gets a key that no document has.
 void collection__keys_of_entries(struct collection_op *op, const struct collection_keys *keys,

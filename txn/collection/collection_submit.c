@@ -113,7 +113,6 @@ static void build(struct collection_plan *self, struct draft *draft) {
     bool writes_schema = false;
     begin_draft(self, draft);
     for (const struct collection_cell *cell = self->cells; cell != NULL; cell = cell->hh.next) {
-        if (self->defers_entries && collection__is_derived_delete(cell)) { continue; }
         add_cell(self, draft, cell);
     }
     for (uint32_t i = 0; i < self->range_count; i++) {
@@ -250,26 +249,11 @@ static uint32_t count_operations(const struct collection_plan *self, const struc
            draft->attempt.assumption_count + (self->commit_before.v != 0 ? 1 : 0);
 }
 
-// An entry without its document is harmless, unless the schema goes too.
-static bool may_defer_entries(const struct collection_plan *self, const struct draft *draft) {
-    for (uint32_t i = 0; i < self->commit.mutation_count; i++) {
-        if (self->commit.mutations[i].kind != COMMAND_DELETE) { return false; }
-    }
-    return self->original != NULL && self->range_count == 0 &&
-           size_bound_of(draft) <= SHARD_COMMIT_SIZE_MAX;
-}
-
 void collection__submit(struct collection_op *op) {
     struct collection_plan *self = op->state;
     struct collection_run *run = collection__run_of(op);
     struct draft draft;
-    self->defers_entries = false;
     build(self, &draft);
-    if (count_operations(self, &draft) - draft.schema_check_count > COMMAND_OPS_MAX &&
-        may_defer_entries(self, &draft)) {
-        self->defers_entries = true;
-        build(self, &draft);
-    }
     const uint32_t count = count_operations(self, &draft);
     if (count > COMMAND_OPS_MAX) {
         if (count - draft.schema_check_count <= COMMAND_OPS_MAX) {

@@ -3,8 +3,8 @@
 // numbered by its ID, over the documents and then over its entries. One index at a time keeps a
 // batch small, however many indexes and array elements a document has.
 //
-// Each batch is an attempt with its own snapshot. The cursor is the pass, a dash, and the first key
-// that is still to be checked.
+// The batches of a call share an attempt, with its snapshot and schema, until one commits a repair.
+// The cursor is the pass, a dash, and the first key that is still to be checked.
 #include "dataplane/base/minmax.h"
 #include "dataplane/codec/json_scan.h"
 #include "txn/collection/collection_audit.h"
@@ -55,6 +55,7 @@ struct verify {
 };
 
 static void attempt(struct collection_op *op);
+static void scan_batch(struct collection_op *op);
 
 static void drop_problems(struct verify *self, uint32_t kept_count) {
     while (self->problem_count > kept_count) {
@@ -172,6 +173,7 @@ static bool advance(struct verify *self) {
 
 static void on_batch_done(struct collection_op *op) {
     struct verify *self = op->state;
+    const bool has_committed = self->is_committing;
     self->is_committing = false;
     self->kept_count = self->problem_count;
     const uint64_t done_count =
@@ -182,14 +184,17 @@ static void on_batch_done(struct collection_op *op) {
     } else if (self->problem_count >= PROBLEMS_MAX || self->problems_size >= PROBLEMS_SIZE_MAX ||
                collection__now_ns(op) >= self->until_ns) {
         finish(op, false);
+    } else if (has_committed) {
+        collection__begin(op, true, attempt);
     } else {
-        collection__begin(op, op->call->verify.repairs, attempt);
+        collection__forget(op);
+        collection__yield(op, scan_batch);
     }
 }
 
 static void end_batch(struct collection_op *op) {
     struct verify *self = op->state;
-    self->is_committing = op->call->verify.repairs;
+    self->is_committing = op->buffer != NULL && interactive_mutations(op->buffer) > 0;
     if (self->is_committing) {
         collection__commit(op, on_batch_done);
     } else {
@@ -312,6 +317,21 @@ static void take_rows(struct collection_op *op) {
 
 static void scan_batch(struct collection_op *op) {
     struct verify *self = op->state;
+    const bool on_documents = is_on_documents(self);
+    if (!on_documents && find_entries_end(self) != STATUS_OK) {
+        collection__fail_memory(op);
+        return;
+    }
+    const struct collection_scan scan = {.start = buf_slice(&self->start),
+                                         .end = on_documents ? self->keys.documents_end
+                                                             : buf_slice(&self->end),
+                                         .row_limit = self->batch_count};
+    op->read_size_max = 0;
+    collection__scan(op, &scan, take_rows);
+}
+
+static void take_schema(struct collection_op *op) {
+    struct verify *self = op->state;
     struct collection_schema *schema = collection__schema_of(op, self->keys.root, &op->rows[0]);
     if (schema == NULL) { return; }
     collection_schema_unref(self->schema);
@@ -323,22 +343,17 @@ static void scan_batch(struct collection_op *op) {
         finish(op, true);
         return;
     }
-    const bool on_documents = is_on_documents(self);
-    if (!on_documents && find_entries_end(self) != STATUS_OK) {
-        collection__fail_memory(op);
-        return;
+    // On a slow network, the reads so far would use up the time of a call.
+    if (self->until_ns == 0) {
+        self->until_ns = collection__share_of_time_ns(op, COLLECTION_MAINTENANCE_NS);
     }
-    const struct collection_scan scan = {.start = buf_slice(&self->start),
-                                         .end = on_documents ? self->keys.documents_end
-                                                             : buf_slice(&self->end),
-                                         .row_limit = self->batch_count};
-    collection__scan(op, &scan, take_rows);
+    scan_batch(op);
 }
 
 static void read_schema(struct collection_op *op) {
     struct verify *self = op->state;
     self->is_pinned = true;
-    collection__read(op, &self->keys.schema, 1, scan_batch);
+    collection__read(op, &self->keys.schema, 1, take_schema);
 }
 
 static void attempt(struct collection_op *op) {
@@ -368,7 +383,6 @@ void collection__verify(struct collection_op *op) {
     buf_init(&self->end, SHARD_KEY_SIZE_MAX);
     buf_init(&self->cursor, (size_t)3 * SHARD_KEY_SIZE_MAX);
     self->batch_count = BATCH_ROWS_MAX;
-    self->until_ns = collection__share_of_time_ns(op, COLLECTION_MAINTENANCE_NS);
     if (verify->after.size == 0) {
         collection__set_key(&self->start, self->keys.documents);
     } else if (!decode_cursor(self, verify->after)) {

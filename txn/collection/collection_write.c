@@ -384,6 +384,8 @@ static bool note_reads(struct collection_plan *plan, bool with_schemas) {
 static void buffer_writes(struct writing *self) {
     struct collection_op *op = self->plan.op;
     if (!note_reads(&self->plan, false)) { return; }
+    // A commit without reads has no snapshot, at which the guard could notice a dropped index.
+    if (op->buffer->read_count == 0 && !note_reads(&self->plan, true)) { return; }
     for (const struct collection_cell *cell = self->plan.cells; cell != NULL;
          cell = cell->hh.next) {
         const struct command_mutation mutation = collection__mutation_of(cell);

@@ -21,6 +21,7 @@ lightcone_cc_library(
     deps = [
         "//dataplane/base",
         "//dataplane/codec",
+        "//dataplane/codec:tuple",
         "//dataplane/hlc",
         "//dataplane/shard",
     ],

@@ -7,9 +7,8 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/codec/tuple.h"
 #include "txn/command/command_internal.h"
-
-#include <string.h>
 
 enum { COMPLETION_FORMAT = 0x2F };
 enum {
@@ -269,18 +268,21 @@ void command_reject(struct codec_writer *w, struct slice request, uint32_t faile
                                                       .restore = sent.head.restore});
 }
 
-// --- Schema keys ---
+// --- Keys of collections ---
+// Replicas depend on these tests, so they must never change.
 
-// A packed string is 0x02, its bytes with 0xff after each NUL, and a NUL. Replicas depend on this
-// test, so it must never change.
 bool command_is_schema_key(struct slice key) {
-    static const uint8_t suffix[] = "\0\2schema";  // with the final NUL
-    const size_t start = SHARD_KEYSPACE_PREFIX_SIZE + 1;
-    if (key.size < start + sizeof(suffix) || key.data[start - 1] != suffix[1]) { return false; }
-    const size_t end = key.size - sizeof(suffix);
-    if (memcmp(key.data + end, suffix, sizeof(suffix)) != 0) { return false; }
-    for (size_t i = start; i < end; i++) {
-        if (key.data[i] == 0 && key.data[i + 1] != UINT8_MAX) { return false; }
-    }
-    return true;
+    const struct slice word = SLICE_LITERAL("\2schema\0");
+    if (key.size <= SHARD_KEYSPACE_PREFIX_SIZE + word.size) { return false; }
+    const struct slice name = slice_make(key.data + SHARD_KEYSPACE_PREFIX_SIZE,
+                                         key.size - SHARD_KEYSPACE_PREFIX_SIZE - word.size);
+    return slice_equal(slice_make(name.data + name.size, word.size), word) &&
+           tuple_string_size(name) == name.size;
+}
+
+// A bound without a user key is the start or the end of the keyspace.
+bool command_may_hold_collection(struct slice low, struct slice high) {
+    enum { AT = SHARD_KEYSPACE_PREFIX_SIZE };
+    return (low.size <= AT || low.data[AT] <= TUPLE_CODE_STRING) &&
+           (high.size <= AT || high.data[AT] >= TUPLE_CODE_STRING);
 }

@@ -50,6 +50,8 @@ void command_reject(struct codec_writer *w, struct slice request, uint32_t faile
 
 // Returns whether a stored key is (C, "schema"), for any string C.
 bool command_is_schema_key(struct slice key);
+// Returns whether a key of a collection can lie between two stored keys, by their first bytes.
+bool command_may_hold_collection(struct slice low, struct slice high);
 
 // --- Decoding ---
 

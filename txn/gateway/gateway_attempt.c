@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Classifies the result of a completed commit.
-#include "dataplane/base/assert.h"
 #include "txn/command/command_text.h"
 #include "txn/gateway/gateway_cutoff.h"
 
-static void take_conflict(struct gateway_attempt_result *self, const struct router_call *call) {
+static void take_conflict(struct gateway_attempt_result *self) {
     struct codec_reader r;
     struct command_txn_answer answer;
     codec_reader_init(&r, self->result.payload);
@@ -15,14 +14,7 @@ static void take_conflict(struct gateway_attempt_result *self, const struct rout
         self->end = GATEWAY_ATTEMPT_CUTOFF;
         self->cutoff = answer.timestamp;
     }
-    if (answer.reason != COMMAND_REASON_ASSUMPTION) { return; }
-    struct command_commit_reader reader;
-    const enum status st = command_commit_open(&reader, call->payload);
-    ASSERT(st == STATUS_OK);
-    self->end = GATEWAY_ATTEMPT_ASSUMPTION;
-    self->assumption = answer.failed_condition +
-                       command_completion_of(call->payload).assumption_count -
-                       reader.condition_count;
+    if (answer.reason == COMMAND_REASON_ASSUMPTION) { self->end = GATEWAY_ATTEMPT_ASSUMPTION; }
 }
 
 static bool is_restored_for_another(const struct router_result *result, struct slice request) {
@@ -40,7 +32,7 @@ struct gateway_attempt_result gateway_attempt_result(const struct router_call *c
     struct gateway_attempt_result self = {.result = *result,
                                           .maybe_applied = maybe_applied || call->maybe_applied};
     const bool is_conflict = result->status == STATUS_ABORTED_RETRY;
-    if (is_conflict) { take_conflict(&self, call); }
+    if (is_conflict) { take_conflict(&self); }
     if (is_restored_for_another(result, request)) {
         self.result = (struct router_result){
             .status = STATUS_INVALID_ARGUMENT,

@@ -39,7 +39,6 @@ enum gateway_attempt_end {
 struct gateway_attempt_result {
     enum gateway_attempt_end end;
     struct router_result result;  // for the client, if no attempt follows
-    uint32_t assumption;          // ASSUMPTION: its position in command_attempt
     struct slice key;             // ASSUMPTION and STALE_READ; valid during `done`
     struct hlc_ts cutoff;         // CUTOFF: the shard admits a `schema_at` from here on
     // An unanswered copy of the attempt may still commit. Set `maybe_applied` in the later calls to

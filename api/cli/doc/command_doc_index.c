@@ -87,17 +87,26 @@ static void report_change(struct cli *cli, const struct index_change *change, co
     }
 }
 
-// The node's message ends with the value. A string is no better as a time after another import.
-static const char *hint_for(const struct lc_result *result) {
+// An import of CSV makes strings, which is also what a time must be.
+static bool rejects_strings(const struct lc_index *index) {
+    for (uint32_t i = 0; index != NULL && i < index->field_count; i++) {
+        const struct slice type = slice_from_string(index->fields[i].type);
+        if (!slice_has_prefix(type, SLICE_LITERAL("string")) &&
+            !slice_has_prefix(type, SLICE_LITERAL("time"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *hint_for(const struct lc_result *result, const struct lc_index *create) {
     if (status_is_retryable(result->status) || result->status == STATUS_DEADLINE_EXCEEDED ||
         result->status == STATUS_UNKNOWN_OUTCOME) {
         return "repeat the command to resume";
     }
-    if (!slice_equal(lc_result_reason(result), SLICE_LITERAL("WRONG_TYPE"))) { return NULL; }
-    const char *message =
-        arena_format("%.*s", (int)result->message.size, (const char *)result->message.data);
-    return strstr(message, ", not \"") != NULL && strstr(message, "RFC 3339") == NULL
-               ? "the value is a string; if it came from CSV or TSV, repeat `kv import` "
+    return slice_equal(lc_result_reason(result), SLICE_LITERAL("WRONG_TYPE")) &&
+                   rejects_strings(create)
+               ? "if the value is a string from CSV or TSV, repeat `kv import` "
                  "with --replace --types COLUMN:TYPE"
                : NULL;
 }
@@ -113,7 +122,7 @@ static enum cli_exit change_index(struct cli *cli, const struct lc_index *create
     if (st == STATUS_OK) {
         report_change(cli, &change, name);
     } else {
-        exit = session_fail(cli, &reply.result, hint_for(&reply.result));
+        exit = session_fail(cli, &reply.result, hint_for(&reply.result, create));
     }
     lc_reply_free(&reply);
     return exit;

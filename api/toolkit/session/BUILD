@@ -15,6 +15,7 @@ lightcone_cc_library(
         "//api/toolkit/dev",
         "//api/toolkit/formats",
         "//dataplane/base",
+        "//dataplane/codec:tuple",
         "//dataplane/hlc",
         "//dataplane/shard",
         "//deploy/bazel/sys:pthread",

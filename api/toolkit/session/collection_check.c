@@ -2,6 +2,7 @@
 #include "api/toolkit/session/collection_check.h"
 
 #include "api/toolkit/base/suggest.h"
+#include "dataplane/codec/tuple.h"
 
 #include <string.h>
 
@@ -30,7 +31,7 @@ static bool next_name(struct lc_client *client, uint32_t keyspace, struct slice 
 static enum status refuse_unknown(struct lc_client *client, uint32_t keyspace,
                                   const char *collection, struct err *err) {
     struct suggest suggest = {.typed = collection};
-    struct lc_tuple start = {.size = 1, .data = {0x02}};
+    struct lc_tuple start = {.size = 1, .data = {TUPLE_CODE_STRING}};
     struct lc_element name;
     for (int i = 0; i < SUGGESTION_SCANS_MAX; i++) {
         if (!next_name(client, keyspace, slice_make(start.data, start.size), &name)) { break; }

@@ -17,6 +17,7 @@ lightcone_cc_library(
         "//api/tools/backup/live",
         "//api/tools/backup/staging",
         "//dataplane/base",
+        "//dataplane/codec:tuple",
         "//dataplane/hlc",
         "//dataplane/shard",
         "//txn/command",

@@ -11,19 +11,14 @@
 #include "api/tools/backup/restore/backup_restore_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/codec/tuple.h"
 
 // --- Collections
 
-enum { TUPLE_STRING = 2, TUPLE_ESCAPE = 0xff };
-
 // Returns the packed string that the prefix begins with, or nothing unless more follows it.
 static struct slice collection_of(struct slice prefix) {
-    for (size_t i = 1; i + 1 < prefix.size && prefix.data[0] == TUPLE_STRING; i++) {
-        if (prefix.data[i] == 0 && prefix.data[i + 1] != TUPLE_ESCAPE) {
-            return slice_make(prefix.data, i + 1);
-        }
-    }
-    return SLICE_EMPTY;
+    const size_t size = tuple_string_size(prefix);
+    return slice_make(prefix.data, size < prefix.size ? size : 0);
 }
 
 static enum status check_collection(const struct backup_scope *range, const struct session *session,

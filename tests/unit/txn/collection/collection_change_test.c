@@ -192,6 +192,35 @@ TEST(test_many_entries_are_built_and_deleted_in_bounded_commits) {
     expect_complete(14);
 }
 
+// Regression: each call began at the index's first shard, and had no time for the second.
+TEST(test_a_drop_resumes_where_its_last_call_ended) {
+    create_index("email", "email", "string", true);
+    insert("ann", json("{'email':'z'}"));
+    start_split(entry_key(1, "m"), false);
+    fleet_run(fleet, 2 * SECOND);
+    for (uint32_t i = 1; i <= 3; i++) {
+        fleet->nodes[i].delay_ms = 150;
+    }
+    const struct page *page = run_page(1, drop_call("email", 0));
+    for (int i = 0; i < 2; i++) {
+        assert_false(page->result.is_done);
+        page = run_page(1, drop_call("email", page->result.index_id));
+        expect_failure(page, STATUS_OK, "", "");
+    }
+    assert_true(page->result.is_done);
+    assert_int_equal(index_key_count(), 0);
+}
+
+// A position would make the backfill skip documents.
+TEST(test_an_index_is_not_added_over_other_keys) {
+    plant_many(3, numbered_document);
+    plant_put(entry_key(1, NULL), shard_user_key(doc_key("z")));
+    expect_failure(run_page(1, email()), STATUS_FAILED_PRECONDITION, "", "other keys");
+    plant((struct command_mutation){COMMAND_DELETE, .key = entry_key(1, NULL)});
+    create_index("email", "email", "string", true);
+    expect_complete(3);
+}
+
 static struct command_mutation long_document(uint32_t number) {
     return (struct command_mutation){COMMAND_PUT, doc_key(numbered_name(number)),
                                      .value = printed("{\"email\":\"%04000u\"}", number)};
@@ -246,6 +275,19 @@ TEST(test_a_repair_fixes_what_it_can) {
                         "stale email 00005;stale email 00006 repaired;stale email 00007 repaired;");
     assert_string_equal(verify(false), "invalid  00005;duplicate email 00003;duplicate email 00006;"
                                        "invalid email 00007;stale email 00005;");
+}
+
+// A pin, the schema, a scan for each pass, and a read for each of the index's two.
+TEST(test_a_verification_reads_the_schema_once) {
+    plant_many(9, numbered_document);
+    create_index("email", "email", "string", true);
+    uint64_t before = request_count(3);
+    (void)run_page(3, (struct collection_call){.kind = COLLECTION_CALL_LIST});
+    const uint64_t opening = request_count(3) - before;
+    before = request_count(3);
+    const struct page *page = run_page(3, (struct collection_call){.kind = COLLECTION_CALL_VERIFY});
+    assert_int_equal(page->result.resume.size, 0);
+    assert_in_range(request_count(3) - before, 5, opening + 5);
 }
 
 TEST(test_a_repair_gives_a_unique_value_to_one_document) {

@@ -171,6 +171,37 @@ TEST(test_a_gateway_that_lags_behind_the_cluster_version_writes_no_document) {
     expect_end(wait_for(start_commit(3, 0, commit)), STATUS_INVALID_ARGUMENT, "DUPLICATE");
 }
 
+static int setup_before_upgrade(void **state) {
+    const uint32_t version = fleet_version;
+    fleet_version = CLUSTER_VERSION_COLLECTIONS - 1;
+    (void)collection_setup_whole(state);
+    fleet_version = version;
+    return 0;
+}
+
+static bool drops_gossip(enum peer_message_type type, struct slice body) {
+    (void)body;
+    return type == PEER_CATALOG;
+}
+
+// It cannot know whether an upgrade has excluded it.
+TEST_WITH(test_a_gateway_without_a_fresh_catalog_takes_only_documents_with_their_schema,
+          setup_before_upgrade, collection_teardown) {
+    const struct command_mutation ann = put(doc_key("ann"), json("{}"));
+    fleet->drops = drops_gossip;
+    fleet_run(fleet, 2 * SECOND);
+    expect_end(run_mutation(ann), STATUS_UNAVAILABLE, "");
+    expect_end(run_mutation(put(KEY("\2other\0"), LOW)), STATUS_OK, "");
+    expect_end(transact(now(), ann.key, &ann, 1), STATUS_OK, "");
+    const struct command_condition absent = {COMMAND_ABSENT, .key = SCHEMA_KEY};
+    const struct command_commit insertion = {
+        .condition_count = 1, .conditions = &absent, .mutation_count = 1, .mutations = &ann};
+    expect_end(wait_for(start_commit(1, 0, insertion)), STATUS_OK, "");
+    fleet->drops = NULL;
+    fleet_run(fleet, SECOND);
+    expect_end(run_mutation(ann), STATUS_OK, "");
+}
+
 // --- Limits
 
 enum { WIDE_COUNT = 11, WIDE_ELEMENTS = 1000 };
@@ -191,20 +222,13 @@ static struct command_mutation *insert_wide_documents(void) {
     return deletes;
 }
 
-TEST(test_entries_that_do_not_fit_into_a_commit_of_deletes_follow_it) {
-    const struct command_commit commit = {.mutation_count = WIDE_COUNT,
-                                          .mutations = insert_wide_documents()};
-    const struct request *first = wait_for(start_commit(2, 7, commit));
-    expect_end(first, STATUS_OK, "");
-    assert_false(stored(doc_key("0")).found);
-    assert_string_equal(entries(), "1 \"a\" -> \"ann\"; 2 [null, \"ann\"] -> \"ann\"");
-
-    // A late retry deletes no document, and so must leave their entries too.
-    drop_index("tags");
-    (void)insert_wide_documents();
-    assert_int_equal(wait_for(start_commit(3, 7, commit))->timestamp.v, first->timestamp.v);
+TEST(test_deletes_whose_entries_do_not_fit_are_refused_until_they_are_halved) {
+    const struct command_mutation *deletes = insert_wide_documents();
+    expect_end(run_all(deletes, WIDE_COUNT), STATUS_INVALID_ARGUMENT, "TOO_MANY_ENTRIES");
     assert_true(stored(doc_key("0")).found);
-    assert_true(stored(entry_key(1, "0")).found);
+    expect_end(run_all(deletes, WIDE_COUNT / 2), STATUS_OK, "");
+    expect_end(run_all(deletes + (WIDE_COUNT / 2), WIDE_COUNT - (WIDE_COUNT / 2)), STATUS_OK, "");
+    assert_string_equal(entries(), "1 \"a\" -> \"ann\"; 2 [null, \"ann\"] -> \"ann\"");
 }
 
 TEST(test_a_full_transaction_is_not_refused_for_the_guesses_of_the_guard) {
@@ -312,6 +336,22 @@ TEST(test_a_range_delete_may_not_cut_a_collection) {
     assert_string_equal(entries(), "");
 }
 
+// A transaction's buffer splits a range delete around the keys that are written later.
+TEST(test_a_commit_can_delete_a_whole_collection_and_write_to_it) {
+    const struct slice bob = doc_key("bob");
+    const struct slice after_bob = KEY("\2c\0\2doc\0\2bob\0\0");
+    struct command_mutation all[] = {delete_range(after_bob, KEY("\2c\0\xff")),
+                                     delete_range(ROOT, bob), put(bob, json("{'email':1}"))};
+    expect_end(run_all(all, 2), STATUS_FAILED_PRECONDITION, GUARDED);
+    all[0].value = SCHEMA_KEY;
+    expect_end(run_all(all, 3), STATUS_FAILED_PRECONDITION, GUARDED);
+    all[0].value = KEY("\2c\0\xff");
+    expect_end(run_all(all, 3), STATUS_OK, "");
+    expect_document("bob", json("{'email':1}"));
+    assert_false(stored(doc_key("ann")).found || stored(SCHEMA_KEY).found);
+    assert_string_equal(entries(), "");
+}
+
 // --- Schemas
 
 TEST(test_a_schema_changes_only_by_a_step_from_a_commit_that_read_it) {
@@ -362,6 +402,62 @@ TEST_WITH(test_an_old_client_builds_an_index, collection_setup, collection_teard
                                              delete_key(entry_key(1, NULL))};
     expect_end(transact(now(), entry_key(1, NULL), ready, 2), STATUS_OK, "");
     assert_string_equal(entries(), "1 \"a\" -> \"ann\"; 1 \"b\" -> \"bob\"");
+}
+
+static void add_index_over(const char *ann, const char *bob) {
+    plant(put(doc_key("ann"), json(ann)));
+    plant(put(doc_key("bob"), json(bob)));
+    expect_end(put_schema(SCHEMA(2, EMAIL(false), "")), STATUS_OK, "");
+}
+
+static struct request *put_position(const char *name) {
+    const struct command_mutation mutation = put(entry_key(1, NULL), shard_user_key(doc_key(name)));
+    return transact(now(), mutation.key, &mutation, 1);
+}
+
+TEST_WITH(test_a_raw_backfill_cannot_skip_documents, collection_setup, collection_teardown) {
+    add_index_over("{'email':'a'}", "{'email':'b'}");
+    expect_end(put_position("ann"), STATUS_OK, "");
+    assert_true(stored(entry_key(1, "a")).found);
+    assert_false(stored(entry_key(1, "b")).found);
+    expect_end(put_schema(SCHEMA(2, EMAIL(true), "")), STATUS_OK, "");
+    assert_true(slice_equal(stored(entry_key(1, "b")).value, primary_of("bob")));
+}
+
+TEST_WITH(test_a_raw_backfill_cannot_pass_a_duplicate, collection_setup, collection_teardown) {
+    add_index_over("{'email':'a'}", "{'email':'a'}");
+    expect_end(put_schema(SCHEMA(2, EMAIL(true), "")), STATUS_INVALID_ARGUMENT, "DUPLICATE");
+    expect_end(put_position("ann"), STATUS_OK, "");
+    expect_end(put_position("bob"), STATUS_INVALID_ARGUMENT, "DUPLICATE");
+}
+
+// Puts so many documents without an email.
+static void put_many(const char *prefix, uint32_t count) {
+    struct command_mutation *puts = keep(count * sizeof(puts[0]));
+    for (uint32_t i = 0; i < count; i++) {
+        puts[i] = put(doc_key((const char *)printed("%s%04u", prefix, i).data), json("{}"));
+    }
+    expect_end(run_all(puts, count), STATUS_OK, "");
+}
+
+TEST_WITH(test_a_large_index_is_not_ready_before_its_backfill, collection_setup,
+          collection_teardown) {
+    put_many("a", 2100);
+    expect_end(put_schema(SCHEMA(2, EMAIL(false), "")), STATUS_OK, "");
+    expect_end(put_schema(SCHEMA(2, EMAIL(true), "")), STATUS_FAILED_PRECONDITION, GUARDED);
+    expect_end(put_position("b"), STATUS_FAILED_PRECONDITION, GUARDED);
+    expect_end(put_position("a1999"), STATUS_OK, "");
+    // Later documents have their entries, so any number of them may follow the position.
+    put_many("b", 2100);
+    expect_end(put_schema(SCHEMA(2, EMAIL(true), "")), STATUS_OK, "");
+}
+
+TEST(test_forgetting_an_index_deletes_the_position_of_its_drop) {
+    expect_end(put_schema(SCHEMA(2, "", "1")), STATUS_OK, "");
+    expect_end(run_mutation(delete_key(entry_key(1, "a"))), STATUS_OK, "");
+    plant(put(entry_key(1, NULL), shard_user_key(entry_key(1, "b"))));
+    expect_end(put_schema(SCHEMA(2, "", "")), STATUS_OK, "");
+    assert_false(stored(entry_key(1, NULL)).found);
 }
 
 static struct request *insert_as_old_client(const char *name, const char *email) {

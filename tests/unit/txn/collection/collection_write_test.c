@@ -389,7 +389,7 @@ static struct request *run_within(struct collection_txn *txn, struct collection_
 static struct request *commit(struct collection_txn *txn) {
     struct command_commit buffered;
     assert_int_equal(interactive_commit(txn->buffer, &buffered), STATUS_OK);
-    buffered.snapshot = txn->snapshot;
+    buffered.snapshot = buffered.read_count > 0 ? txn->snapshot : HLC_ZERO;
     struct request *request = wait_for(start_commit(1, 0, buffered));
     interactive_deinit(txn->buffer);
     return request;
@@ -446,5 +446,16 @@ TEST(test_a_transaction_leaves_no_entry_in_an_index_that_is_dropped_meanwhile) {
         drop_index(names[i]);
         expect_end(commit(&txn), STATUS_ABORTED_RETRY, "");
     }
+    assert_string_equal(entries(), "");
+}
+
+TEST(test_a_transaction_without_reads_leaves_no_entry_in_a_dropped_index) {
+    struct collection_txn txn = begin();
+    struct interactive_refusal why;
+    const struct command_mutation deletion = {COMMAND_DELETE, .key = doc_key("ann")};
+    assert_int_equal(interactive_write(txn.buffer, &deletion, &why), STATUS_OK);
+    expect_end(run_within(&txn, write_of(COLLECTION_INSERT, "ann", json("{}"))), STATUS_OK, "");
+    drop_index("age");
+    expect_end(commit(&txn), STATUS_ABORTED_RETRY, "");
     assert_string_equal(entries(), "");
 }

@@ -129,13 +129,12 @@ TEST(test_each_part_has_the_hash_of_the_request_and_its_own_assumptions) {
     }
 }
 
-TEST(test_a_failed_assumption_is_named_by_its_position) {
+TEST(test_a_failed_assumption_allows_another_attempt) {
     start_insert();
     refuse(WORLD_B,
            (struct command_txn_answer){.reason = COMMAND_REASON_ASSUMPTION, .key = KEY("h")});
     abort_at_home();
     assert_int_equal(last.end, GATEWAY_ATTEMPT_ASSUMPTION);
-    assert_int_equal(last.assumption, 2);
     assert_int_equal(last.result.status, STATUS_ABORTED_RETRY);
 }
 
