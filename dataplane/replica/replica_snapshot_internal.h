@@ -85,7 +85,8 @@ struct replica_snapshot_reply {
     uint64_t id;
     enum replica_snapshot_answer answer;
     uint64_t next;
-    uint64_t index;  // of DONE; with TAKE: enum replica_snapshot_wish
+    uint64_t index;   // of DONE; with TAKE: enum replica_snapshot_wish
+    uint64_t window;  // with TAKE: a chunk is kept if those before it are smaller; 0 = not told
 };
 
 enum replica_outgoing_state {
@@ -114,11 +115,14 @@ struct replica_outgoing {
     uint64_t acked;
     uint64_t sent;
     uint64_t made;
-    uint64_t last;      // number of the last chunk; 0 = not read yet
-    uint64_t flying;    // bytes made and not acknowledged
-    uint64_t bytes;     // acknowledged
-    uint64_t heard_ns;  // when the receiver last said anything
-    uint64_t moved_ns;  // when it last took a chunk
+    uint64_t last;         // number of the last chunk; 0 = not read yet
+    uint64_t flying;       // bytes made and not acknowledged
+    uint64_t bytes;        // acknowledged
+    uint64_t heard_ns;     // when the receiver last said anything
+    uint64_t moved_ns;     // when it last took a chunk
+    uint64_t window;       // of the receiver, in bytes
+    uint64_t widen_at_ns;  // when an inferred window doubles
+    bool window_is_told;
     uint64_t resend_at_ns;
     uint64_t resend_ns;
     uint64_t question;    // number of the latest one

@@ -128,12 +128,20 @@ static void answer_question(const struct replica_incoming *in, uint64_t question
     post(in->replica->table, in->from, &reply);
 }
 
+static uint64_t window_of(const struct replica_incoming *in) {
+    const uint64_t budget = in->replica->table->config.budgets.snapshot_size;
+    return budget != 0 ? budget : REPLICA_WINDOW_SIZE;
+}
+
 static void answer_state(const struct replica_incoming *in) {
     const struct replica *self = in->replica;
     struct replica_snapshot_reply reply = reply_of(in, REPLICA_SNAPSHOT_FLUSHING);
     if (in->state == REPLICA_INCOMING_INGESTING) {
         reply.answer = REPLICA_SNAPSHOT_TAKE;
         reply.next = in->next;
+        if (env_has_version(self->table->config.env, CLUSTER_VERSION_14)) {
+            reply.window = window_of(in);
+        }
         if (in->brief) { reply.index = REPLICA_SNAPSHOT_BRIEFS; }
         if (in->brief && in->whole == in->next) { reply.index = REPLICA_SNAPSHOT_WHOLE; }
     }
@@ -436,6 +444,25 @@ static bool take_some(struct replica_incoming *in) {
     return any;
 }
 
+// Drops what a sender that does not know the window has sent beyond it. The chunks that are wanted
+// last go first: they would hold the memory until everything before them has been resent.
+static void drop_beyond_window(struct replica_incoming *in) {
+    const uint64_t window = window_of(in);
+    uint64_t size = 0;
+    for (uint32_t i = 0; i < REPLICA_CHUNKS_MAX && in->early_size > window; i++) {
+        struct bytes **place = &in->early[(in->next + i) % REPLICA_CHUNKS_MAX];
+        if (*place == NULL) { continue; }
+        if (size < window) {
+            size += (*place)->size;
+            continue;
+        }
+        MARK("replica.snapshot.chunk_dropped");
+        in->early_size -= (*place)->size;
+        bytes_unref(*place);
+        *place = NULL;
+    }
+}
+
 static void keep_chunk(struct replica_incoming *in,
                        const struct replica_snapshot_message *message) {
     struct bytes **place = &in->early[message->number % REPLICA_CHUNKS_MAX];
@@ -448,13 +475,11 @@ static void keep_chunk(struct replica_incoming *in,
         MARK("replica.snapshot.chunk_repeated");
         return;
     }
-    // A sender with more memory has a larger window. It resends what is dropped here.
-    const uint64_t budget = in->replica->table->config.budgets.snapshot_size;
-    if (budget != 0 && in->early_size >= budget && message->number != in->next) { return; }
     in->early_size += message->payload.size - (*place != NULL ? (*place)->size : 0);
     bytes_unref(*place);
     *place = bytes_copy(message->payload);
     *place_brief = brief;
+    drop_beyond_window(in);
 }
 
 static void on_chunk(struct replica_incoming *in, const struct replica_snapshot_message *message) {

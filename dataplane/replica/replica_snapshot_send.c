@@ -21,6 +21,9 @@
 // contents belong together. Chunks that are not acknowledged stay in memory, at most a window of
 // them; on silence the receiver is asked which one it lacks.
 //
+// The receiver has a window of its own, and drops what exceeds it. It names that window in each
+// acknowledgment. Below cluster version 14 it cannot, so the window is inferred from losses.
+//
 // A receiver that is busy with the transfer, or stood still for a moment, lets its support lapse.
 // That ends nothing: a transfer goes on where it stopped, since one that begins again for each
 // lapse never ends on a busy machine. While support is gone the receiver is asked how far it is,
@@ -30,6 +33,7 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_resign.h"
@@ -46,6 +50,7 @@
 #define CHUNK_WAY_NS  UINT64_C(4000000)    // what a chunk takes of a link of 32 MB/s
 #define UNREAD_NS     UINT64_C(2000000)    // between two looks for a chunk that a job reads
 #define PACE_BURST_NS UINT64_C(50000000)
+#define WIDEN_NS      UINT64_C(2000000000)  // without a loss, until an inferred window doubles
 enum {
     WHOLE_RUN_MAX = 4 * REPLICA_CHUNKS_MAX,
     BACKOFF_STEPS_MAX = 8,  // each doubles RETRY_NS
@@ -354,7 +359,8 @@ static bool begin(struct replica_table *table, const struct replica_want *want) 
                                      .replica = self,
                                      .node = want->node,
                                      .incarnation = want->incarnation,
-                                     .min_index = want->min_index};
+                                     .min_index = want->min_index,
+                                     .window = REPLICA_WINDOW_SIZE};
     while (out->id == 0) {
         out->id = env_random(table->config.env);
     }
@@ -448,10 +454,19 @@ static bool make_chunk(struct replica_outgoing *out) {
     return true;
 }
 
+// Returns the most that the receiver may hold of what was sent: a brief can exceed its chunk.
+static uint64_t unacked_size(const struct replica_outgoing *out) {
+    uint64_t size = 0;
+    for (uint64_t number = out->acked + 1; number <= out->sent; number++) {
+        size += max_u64(out->chunks[number % REPLICA_CHUNKS_MAX]->size, form_of(out, number)->size);
+    }
+    return size;
+}
+
 // One chunk may always be under way: entries that crowd the link must not starve the transfer.
 static bool has_window(const struct replica_outgoing *out) {
     const uint64_t count = out->sent - out->acked;
-    if (count >= REPLICA_CHUNKS_MAX) { return false; }
+    if (count >= REPLICA_CHUNKS_MAX || unacked_size(out) >= out->window) { return false; }
     return count == 0 || !support_is_crowded(out->replica->table->config.support, out->node);
 }
 
@@ -636,8 +651,25 @@ static void on_wish(struct replica_outgoing *out, uint64_t wish) {
 // The question arrived behind all that was sent before it: what the receiver lacks of that is lost.
 static void on_lacks(struct replica_outgoing *out, uint64_t first, uint64_t question) {
     if (question != out->question) { return; }
-    if (first > out->acked && first <= out->asked) { rewind_to(out, first - 1); }
+    if (first > out->acked && first <= out->asked) {
+        if (!out->window_is_told) {
+            out->window = unacked_size(out) / 2 + 1;
+            out->widen_at_ns = out->heard_ns + WIDEN_NS;
+        }
+        rewind_to(out, first - 1);
+    }
     out->asked = 0;
+}
+
+// An inferred window grows by time, not by round trips: each overshoot costs a silence.
+static void on_window(struct replica_outgoing *out, uint64_t window) {
+    if (window != 0) {
+        out->window = window;
+        out->window_is_told = true;
+    } else if (!out->window_is_told && out->heard_ns >= out->widen_at_ns) {
+        out->window = min_u64(2 * out->window, REPLICA_WINDOW_SIZE);
+        out->widen_at_ns = out->heard_ns + WIDEN_NS;
+    }
 }
 
 static enum status on_take(struct replica_outgoing *out, uint64_t next, uint64_t wish) {
@@ -678,6 +710,7 @@ enum status replica__on_snapshot_reply(struct replica_table *table, struct node_
     heard(out);
     switch (reply.answer) {
     case REPLICA_SNAPSHOT_TAKE:
+        on_window(out, reply.window);
         return on_take(out, reply.next, reply.index);
     case REPLICA_SNAPSHOT_FLUSHING:
         if (out->last == 0) { return STATUS_CORRUPT; }

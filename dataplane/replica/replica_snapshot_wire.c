@@ -157,6 +157,7 @@ void replica__snapshot_reply_encode(struct buf *out, const struct replica_snapsh
     codec_put_u64(&w, self->id);
     codec_put_varint(&w, self->next);
     codec_put_varint(&w, self->index);
+    if (self->window != 0) { codec_put_varint(&w, self->window); }
     finish(&w, out);
 }
 
@@ -174,6 +175,7 @@ enum status replica__snapshot_reply_decode(struct slice body, struct replica_sna
     reply.id = codec_get_u64(&r);
     reply.next = codec_get_varint(&r);
     reply.index = codec_get_varint(&r);
+    if (codec_remaining(&r) > 0) { reply.window = codec_get_varint(&r); }
     st = codec_finish(&r);
     if (st == STATUS_OK) { *out = reply; }
     return st;

@@ -403,7 +403,7 @@ static void seed_snapshot_message(const struct fuzz_seeds *seeds) {
         seed_without_checksum(seeds, &buf);
     }
     replica__snapshot_reply_encode(
-        &buf, &(struct replica_snapshot_reply){{16}, 1, 1, 5, REPLICA_SNAPSHOT_TAKE, 2, 9});
+        &buf, &(struct replica_snapshot_reply){{16}, 1, 1, 5, REPLICA_SNAPSHOT_TAKE, 2, 9, 8192});
     seed_without_checksum(seeds, &buf);
     replica__base_encode(&buf, &message.header);
     seed_without_checksum(seeds, &buf);

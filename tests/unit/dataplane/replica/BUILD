@@ -168,6 +168,17 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "replica_window_test",
+    size = "small",
+    srcs = ["replica_window_test.c"],
+    deps = [
+        ":replica_world",
+        "//dataplane/base",
+        "//dataplane/replica",
+    ],
+)
+
+lightcone_cc_test(
     name = "replica_events_test",
     srcs = ["replica_events_test.c"],
     deps = [
