@@ -44,7 +44,7 @@ static void add_hot_shards(struct sampling *self) {
         out->shard = hot[i].shard->id.v;
         out->keyspace_id = keyspace;
         out->load_percent = hot[i].load_percent;
-        out->reason = (char *)hot[i].reason;
+        out->reason = (char *)operations_obstacle_name(hot[i].obstacle);
         out->key = (ProtobufCBinaryData){hot[i].key.size, (uint8_t *)hot[i].key.data};
         self->response.hot_shards[self->response.n_hot_shards++] = out;
     }

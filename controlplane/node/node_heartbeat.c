@@ -4,6 +4,7 @@
 #include "controlplane/node/clock/node_skew.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/recovery/node_recovery.h"
+#include "controlplane/node/shards/node_load.h"
 #include "controlplane/node/shards/node_members.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/assert.h"
@@ -235,6 +236,18 @@ static void add_size(const struct node_heartbeats *self, struct shard_id shard,
                                  .epoch = replica_descriptor(replica)->epoch};
 }
 
+static void add_obstacles(const struct node_heartbeats *self, struct operations_heartbeat *out) {
+    struct node_hot_shard hot[NODE_HOT_SHARDS_MAX];
+    const uint32_t count = node_load_hot_shards(self->lane->load, hot);
+    for (uint32_t i = 0; i < out->size_count; i++) {
+        for (uint32_t k = 0; k < count; k++) {
+            if (!shard_id_equal(hot[k].shard->id, out->sizes[i].shard)) { continue; }
+            out->sizes[i].obstacle = hot[k].obstacle;
+            out->sizes[i].awaits_split = hot[k].awaits_split;
+        }
+    }
+}
+
 // Reports the busiest shards every time, and the others in turn.
 static void add_sizes(struct node_heartbeats *self, struct operations_heartbeat *out) {
     struct shard_id prominent[OPERATIONS_PROMINENT_MAX];
@@ -256,6 +269,7 @@ static void add_sizes(struct node_heartbeats *self, struct operations_heartbeat 
         out->sizes[i].partner =
             heat_partner(self->lane->heat, env_now(self->lane->env), out->sizes[i].shard);
     }
+    add_obstacles(self, out);
     operations_report_load(self->config.operations, out);
 }
 

@@ -162,6 +162,7 @@ static struct operations_shard *keep_shard(struct operations *self,
         .voters = shard->config_epoch == config_epoch ? voters_of(shard) : 0,
         .leader = shard->leader,
         .affinity.harmless_ns = self->now_ns};
+    if (split_off && shard->split_off) { operations__inherit_load(self, shard); }
     return &self->shards[at];
 }
 
@@ -187,6 +188,9 @@ static void observe_members(const struct operations *self, const struct shard_de
     uint64_t digest = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         digest += member_digest(shard->replicas[i].node, shard->replicas[i].role);
+    }
+    if (self->now_ns - self->started_ns > STARTING_NS) {
+        known->epoch_before_move = known->config_epoch;
     }
     known->config_epoch = shard->config_epoch;
     known->moved = true;
@@ -331,6 +335,7 @@ void operations_look(struct operations *self, const struct operations_replicas *
         observe_members(self, shard, known);
         observe_leader(self, replicas, known);
         operations__observe_load(self, shard, known);
+        operations__observe_split(self, shard, known);
     }
     forget_shards(self);
 }
@@ -373,4 +378,5 @@ void operations_hear(struct operations *self, struct node_id from,
         }
     }
     operations__hear_load(self, node, heartbeat);
+    operations__hear_moves(self, heartbeat);
 }

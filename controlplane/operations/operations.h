@@ -53,19 +53,6 @@ void operations_tolerate_fault(struct operations *self, bool tolerates);
 // load and count.
 void operations_lead(struct operations *self, const struct operations_replicas *replicas);
 
-// Why the members of a shard are to change; a larger one goes first.
-enum operations_cause {
-    OPERATIONS_CAUSE_NONE,
-    OPERATIONS_CAUSE_BALANCE,
-    OPERATIONS_CAUSE_MERGE,
-    OPERATIONS_CAUSE_POLICY,
-    OPERATIONS_CAUSE_LEAVING,
-    OPERATIONS_CAUSE_DISK,
-    OPERATIONS_CAUSE_DEAD,
-    OPERATIONS_CAUSE_COUNT
-};
-const char *operations_cause_name(enum operations_cause cause);
-
 enum { OPERATIONS_MERGES_MAX = 8 };  // no automatic merge starts while this many are planned
 
 // What a round wants proposed: states of nodes, a step of a deleted keyspace, targets of shards, or

@@ -4,6 +4,7 @@
 #include "controlplane/catalog/catalog_host.h"
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 
 #define DRAINED_GRACE_NS (1800 * OPERATIONS_SECOND)
@@ -11,7 +12,7 @@ enum { MANY_ABOVE = 2, MANY_PART = 10, BALANCE_MOVES_MAX = 4 };
 
 const char *operations_cause_name(enum operations_cause cause) {
     static const char *const names[OPERATIONS_CAUSE_COUNT] = {
-        "none", "balance", "merge", "policy", "leaving", "disk", "dead"};
+        "none", "balance", "load", "split", "merge", "policy", "leaving", "disk", "dead"};
     ASSERT(cause < OPERATIONS_CAUSE_COUNT);
     return names[cause];
 }
@@ -96,6 +97,7 @@ void operations__order(const struct operations_round *self, const struct shard_d
         item->place.targets[item->place.target_count++] = (struct shard_target){
             self->view->places[at].node->id, votes ? SHARD_VOTER : SHARD_LEARNER};
     }
+    operations__note_move(self->operations, self->view, shard, plan->cause, members);
     if (members != 0) { operations__count_move(self->view, shard, members); }
     if (members != 0) { operations__steered(self->operations, &item->place); }
 }
@@ -169,6 +171,11 @@ static void steer_shard(const struct operations_round *self, const struct shard_
     if (shard_descriptor_is_joint(shard)) { return; }
     if (shard->target_count > 0) {
         plan.cause = why_stuck(self->view, shard);
+        if (plan.cause == OPERATIONS_CAUSE_NONE &&
+            operations__delays_split(self->operations, shard)) {
+            MARK("operations.move_yields_to_split");
+            plan.cause = OPERATIONS_CAUSE_SPLIT;
+        }
         plan.ready = plan.cause != OPERATIONS_CAUSE_NONE;
     } else if (shard->merge == SHARD_MERGE_NONE) {
         operations__plan(self->view, shard, &plan);
@@ -196,20 +203,26 @@ static void steer_shards(const struct operations_round *self) {
     mem_free(passes);
 }
 
-// Waits for sizes to be reported after a start.
+// Waits for sizes to be reported after a start. Load goes before size and count.
 static void balance(const struct operations_round *self) {
-    const struct operations *operations = self->operations;
+    struct operations *operations = self->operations;
     const int64_t settle_ns = operations__setting_ns(operations, CATALOG_KEY_PLACEMENT_SETTLE_MS);
-    if (catalog_setting(operations->catalog, CATALOG_KEY_BALANCE) == 0 ||
-        operations->now_ns - operations->awake_ns < settle_ns) {
-        return;
-    }
-    for (uint32_t i = 0; i < BALANCE_MOVES_MAX; i++) {
+    if (catalog_setting(operations->catalog, CATALOG_KEY_BALANCE) == 0) { return; }
+    operations__weigh_load(operations, self->view);
+    if (operations->now_ns - operations->awake_ns < settle_ns) { return; }
+    enum operations_cause cause = OPERATIONS_CAUSE_LOAD;
+    for (uint32_t count = 0; count < BALANCE_MOVES_MAX;) {
         struct operations_plan plan;
         const struct shard_descriptor *shard =
-            operations__balance(self->view, &self->orders->steer, &plan);
-        if (shard == NULL) { return; }
+            operations__balance(self->view, cause, &self->orders->steer, &plan);
+        if (shard == NULL && cause == OPERATIONS_CAUSE_BALANCE) { return; }
+        if (shard == NULL) {
+            cause = OPERATIONS_CAUSE_BALANCE;
+            continue;
+        }
+        if (cause == OPERATIONS_CAUSE_LOAD) { MARK("operations.move_by_load"); }
         operations__order(self, shard, &plan);
+        count++;
     }
 }
 

@@ -3,6 +3,7 @@
 // asks, or the sentence that the shard's leader has reported in its heartbeat.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/operations/operations_internal.h"
+#include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/base/units.h"
@@ -13,6 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#define RECENT_NS (600 * OPERATIONS_SECOND)  // for so long, a move by load stays listed
 enum { LINE_SIZE = 3 * OPERATIONS_TEXT_SIZE, PLANS_MAX = 4 * OPERATIONS_WINDOW };
 
 void operations__say(void (*listener)(void *ctx, const char *text), void *ctx, const char *format,
@@ -77,6 +79,50 @@ static const char *evaluate_shard(struct operations_view *view,
     return "moving";
 }
 
+// Returns false unless the shard has been hot for ranges.busy_ms, and waiting will not help.
+static bool describe_heat(const struct operations *self, const struct shard_descriptor *shard,
+                          char out[LINE_SIZE]) {
+    static const char *const TEXTS[OPERATIONS_OBSTACLE_COUNT] = {
+        [OPERATIONS_HOT_KEY] = "one key gets most requests",
+        [OPERATIONS_SEQUENTIAL] = "the load moves through the keys in order",
+        [OPERATIONS_SPANNING] = "cross-shard transactions would cost more than a split saves",
+        [OPERATIONS_NO_SPARE_NODE] = "no node that may lead it is less busy",
+        [OPERATIONS_DISABLED] = "the `splits` or `leaders` setting is off",
+        [OPERATIONS_SHARD_LIMIT] = "the cluster has reached its shard limit"};
+    const struct operations_shard *known = operations__shard(self, shard->id);
+    const struct operations_usage usage = operations_usage_of(self, shard);
+    if (!usage.known || TEXTS[known->report.obstacle] == NULL ||
+        (int64_t)usage.hot_ns < operations__setting_ns(self, CATALOG_KEY_RANGES_BUSY_MS)) {
+        return false;
+    }
+    (void)snprintf(out, LINE_SIZE,
+                   "it uses %" PRIu32 "%% of node %" PRIu32
+                   "'s shard loop and does not split, because %s; see `shard hot`",
+                   usage.load / OPERATIONS_LOAD_PER_PERCENT, known->affinity.reporter.v,
+                   TEXTS[known->report.obstacle]);
+    return true;
+}
+
+static void explain_shard_load(const struct operations *self, const struct shard_descriptor *shard,
+                               const struct operations_listener *to) {
+    const struct operations_shard *known = operations__shard(self, shard->id);
+    char text[LINE_SIZE];
+    if (describe_heat(self, shard, text)) { to->fact(to->ctx, text); }
+    if (shard->target_count == 0 && operations__describe_move(self, shard, text, sizeof(text))) {
+        to->fact(to->ctx, text);
+    }
+    const int64_t left_ns = known->moved_ns +
+                            operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS) -
+                            self->now_ns;
+    if (known->moved && left_ns > 0 && !shard_id_equal(shard->id, SHARD_CATALOG)) {
+        const bool yields =
+            operations__has_load_moves(self) && !operations__is_placed_by_hand(self, shard);
+        operations__say(
+            to->fact, to->ctx, "it moved recently and will not be rebalanced for another %s%s",
+            units_format_duration((uint64_t)left_ns, text), yields ? ", except by load" : "");
+    }
+}
+
 static void explain_shard_facts(struct operations_view *view, const struct shard_descriptor *shard,
                                 const struct operations_listener *to) {
     const struct operations *self = view->operations;
@@ -110,23 +156,7 @@ static void explain_shard_facts(struct operations_view *view, const struct shard
             place->node->id.v, place->use[OPERATIONS_BY_SIZE] / view->mean[OPERATIONS_BY_SIZE],
             place->use[OPERATIONS_BY_NUMBER] / view->mean[OPERATIONS_BY_NUMBER]);
     }
-    const struct operations_shard *known = operations__shard(self, shard->id);
-    const int64_t left_ns = known->moved_ns +
-                            operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS) -
-                            self->now_ns;
-    if (known->moved && left_ns > 0 && !shard_id_equal(shard->id, SHARD_CATALOG)) {
-        char left[UNITS_TEXT_SIZE];
-        operations__say(to->fact, to->ctx,
-                        "it moved recently and will not be rebalanced for another %s",
-                        units_format_duration((uint64_t)left_ns, left));
-    }
-}
-
-static bool awaits_split(const struct operations *self, const struct shard_descriptor *shard) {
-    return catalog_setting(self->catalog, CATALOG_KEY_SPLITS) != 0 &&
-           !shard_id_equal(shard->id, SHARD_CATALOG) &&
-           operations__shard(self, shard->id)->mib >
-               catalog_setting(self->catalog, CATALOG_KEY_RANGES_SIZE_MAX_MB);
+    explain_shard_load(self, shard, to);
 }
 
 static bool explain_shard(struct operations_view *view, const struct shard_descriptor *shard,
@@ -135,10 +165,12 @@ static bool explain_shard(struct operations_view *view, const struct shard_descr
     const char *cause = evaluate_shard(view, shard, &plan);
     const struct shard_descriptor *right = catalog_merge_of(view->operations->catalog, shard);
     struct shard_recovery recovery;
+    char move[OPERATIONS_TEXT_SIZE] = "";
+    char why[LINE_SIZE];
     if (right != NULL && !shard_recovery_is_pending(shard, &recovery)) {
         cause = "merging";
         operations__describe_merge(view, right, plan.why, sizeof(plan.why));
-    } else if (cause == NULL && awaits_split(view->operations, shard)) {
+    } else if (cause == NULL && operations__is_too_large(view->operations, shard)) {
         cause = "split";
         char size[UNITS_TEXT_SIZE];
         const uint64_t mib = operations__shard(view->operations, shard->id)->mib;
@@ -146,10 +178,13 @@ static bool explain_shard(struct operations_view *view, const struct shard_descr
                        "its size of %s exceeds ranges.size_max_mb; if this persists, run `shard "
                        "split` to see why",
                        units_format_size(mib << 20, size));
+    } else if (shard->target_count > 0) {
+        (void)operations__describe_move(view->operations, shard, move, sizeof(move));
     }
+    (void)snprintf(why, sizeof(why), "%s%s%s", plan.why, move[0] != '\0' ? "; " : "", move);
     return cause == NULL ||
            to->difference(to->ctx, &(struct operations_difference){OPERATIONS_SHARD, shard->id.v,
-                                                                   cause, plan.why, false});
+                                                                   cause, why, false});
 }
 
 static void explain_absorbed(const struct operations *self, const struct shard_descriptor *shard,
@@ -352,10 +387,45 @@ static void explain_node_facts(const struct operations *self, const struct opera
                         "it leads %" PRIu32 " shard%s; %" PRIu32 "%% of its disk is free; %s",
                         health->leads, plural(health->leads), health->free_percent,
                         fault_text(health));
+        operations__say(to->fact, to->ctx,
+                        "its shard loop is %" PRIu32
+                        "%% busy; per second, it leads %.0f requests and applies %.0f writes",
+                        operations__busy_percent(self, place->node->id),
+                        place->rates.of[OPERATIONS_LED], place->rates.of[OPERATIONS_APPLIED]);
     }
     if (place->refusal != NULL) {
         operations__say(to->fact, to->ctx, "it cannot receive replicas: %s", place->refusal);
     }
+}
+
+// Nothing is left to do for these, so they come last.
+static bool explain_load(const struct operations *self, const struct shard_descriptor *shard,
+                         const struct operations_listener *to) {
+    const struct operations_shard *known = operations__shard(self, shard->id);
+    char why[LINE_SIZE];
+    struct operations_difference difference = {OPERATIONS_SHARD, shard->id.v, "hot", why, true};
+    if (describe_heat(self, shard, why) && !to->difference(to->ctx, &difference)) { return false; }
+    difference.cause = "moved";
+    return known->move.cause != OPERATIONS_CAUSE_LOAD || shard->target_count > 0 ||
+           self->now_ns - known->moved_ns >= RECENT_NS ||
+           !operations__describe_move(self, shard, why, sizeof(why)) ||
+           to->difference(to->ctx, &difference);
+}
+
+static void explain_saturation(const struct operations_view *view,
+                               const struct operations_listener *to) {
+    uint32_t sum = 0;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < view->count; i++) {
+        if (view->places[i].refusal != NULL) { continue; }
+        sum += operations__busy_percent(view->operations, view->places[i].node->id);
+        count++;
+    }
+    if (count == 0 || sum < OPERATIONS_SATURATED_PERCENT * count) { return; }
+    operations__say(to->fact, to->ctx,
+                    "the shard loops are %" PRIu32
+                    "%% busy on average; add nodes to raise the throughput",
+                    sum / count);
 }
 
 // Shards that only wait are reported with their node and their keyspace.
@@ -371,11 +441,16 @@ static void explain_all(struct operations_view *view, const struct operations_li
     for (uint32_t i = 0; i < catalog_shard_count(catalog) && more; i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
         if (shard->target_count == 0 && !shard_id_equal(shard->id, SHARD_CATALOG) &&
-            shard->merge == SHARD_MERGE_NONE && !awaits_split(view->operations, shard)) {
+            shard->merge == SHARD_MERGE_NONE &&
+            !operations__is_too_large(view->operations, shard)) {
             continue;
         }
         more = explain_shard(view, shard, to);
     }
+    for (uint32_t i = 0; i < catalog_shard_count(catalog) && more; i++) {
+        more = explain_load(view->operations, catalog_shard_at(catalog, i), to);
+    }
+    explain_saturation(view, to);
 }
 
 void operations_explain(const struct operations *self, enum operations_subject subject, uint64_t id,

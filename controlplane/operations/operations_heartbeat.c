@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A heartbeat is the node's health, then three lists, each behind its count. The load and the
-// affinity may follow.
+// affinity may follow, and after them the obstacles to splits and the controller's moves.
 #include "controlplane/operations/operations_heartbeat.h"
 
 #include <string.h>
@@ -25,6 +25,23 @@ static void encode_affinity(struct codec_writer *w, const struct operations_hear
         for (uint32_t k = 0; k < HEAT_CLASS_COUNT; k++) {
             codec_put_varint(w, (uint64_t)(self->sizes[i].rates[k] * HUNDREDTHS + 0.5));
         }
+    }
+}
+
+static void encode_moves(struct codec_writer *w, const struct operations_heartbeat *self) {
+    codec_put_varint(w, self->move_count);
+    for (uint32_t i = 0; i < self->move_count; i++) {
+        const struct operations_move *move = &self->moves[i];
+        codec_put_varint(w, move->shard.v);
+        codec_put_varint(w, move->config_epoch);
+        codec_put_varint(w, move->cause);
+        codec_put_varint(w, move->from.v);
+        codec_put_varint(w, move->to.v);
+        codec_put_varint(w, move->from_percent);
+        codec_put_varint(w, move->to_percent);
+    }
+    for (uint32_t i = 0; i < self->size_count; i++) {
+        codec_put_varint(w, 2 * (uint64_t)self->sizes[i].obstacle + self->sizes[i].awaits_split);
     }
 }
 
@@ -53,6 +70,7 @@ void operations_heartbeat_encode(struct codec_writer *w, const struct operations
     if (self->has_load) {
         encode_load(w, self);
         encode_affinity(w, self);
+        if (self->has_moves) { encode_moves(w, self); }
     }
 }
 
@@ -81,6 +99,25 @@ static void decode_affinity(struct codec_reader *r, struct operations_heartbeat 
         for (uint32_t k = 0; k < HEAT_CLASS_COUNT; k++) {
             out->sizes[i].rates[k] = (double)codec_get_varint(r) / HUNDREDTHS;
         }
+    }
+}
+
+static void decode_moves(struct codec_reader *r, struct operations_heartbeat *out) {
+    out->move_count = get_up_to(r, OPERATIONS_MOVES_MAX);
+    for (uint32_t i = 0; i < out->move_count; i++) {
+        struct operations_move *move = &out->moves[i];
+        move->shard.v = codec_get_varint(r);
+        move->config_epoch = codec_get_varint(r);
+        move->cause = (enum operations_cause)get_up_to(r, OPERATIONS_CAUSE_COUNT - 1);
+        move->from.v = get_up_to(r, UINT32_MAX);
+        move->to.v = get_up_to(r, UINT32_MAX);
+        move->from_percent = get_up_to(r, PERCENT_MAX);
+        move->to_percent = get_up_to(r, PERCENT_MAX);
+    }
+    for (uint32_t i = 0; i < out->size_count; i++) {
+        const uint32_t both = get_up_to(r, 2 * OPERATIONS_OBSTACLE_COUNT - 1);
+        out->sizes[i].obstacle = (enum operations_obstacle)(both / 2);
+        out->sizes[i].awaits_split = both % 2 != 0;
     }
 }
 
@@ -115,5 +152,7 @@ enum status operations_heartbeat_decode(struct slice body, struct operations_hea
         decode_load(&r, out);
         decode_affinity(&r, out);
     }
+    out->has_moves = codec_remaining(&r) > 0;
+    if (out->has_moves) { decode_moves(&r, out); }
     return codec_finish(&r);
 }

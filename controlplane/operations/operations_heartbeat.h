@@ -38,7 +38,54 @@ static inline bool operations_is_impaired(const struct operations_health *health
            operations_is_full(health);
 }
 
-enum { OPERATIONS_SIZES_MAX = 64, OPERATIONS_STEPS_MAX = 8, OPERATIONS_STEP_SIZE = 160 };
+// Why the members of a shard are to change; a larger one goes first.
+enum operations_cause {
+    OPERATIONS_CAUSE_NONE,
+    OPERATIONS_CAUSE_BALANCE,
+    OPERATIONS_CAUSE_LOAD,
+    OPERATIONS_CAUSE_SPLIT,  // cancels a move for one of the above
+    OPERATIONS_CAUSE_MERGE,
+    OPERATIONS_CAUSE_POLICY,
+    OPERATIONS_CAUSE_LEAVING,
+    OPERATIONS_CAUSE_DISK,
+    OPERATIONS_CAUSE_DEAD,
+    OPERATIONS_CAUSE_COUNT
+};
+const char *operations_cause_name(enum operations_cause cause);
+
+// Why a hot shard has not split; see HotShard in lightcone.proto.
+enum operations_obstacle {
+    OPERATIONS_NOT_HOT,
+    OPERATIONS_OBSERVING,
+    OPERATIONS_CHANGING,
+    // These last until the load or the cluster changes.
+    OPERATIONS_HOT_KEY,
+    OPERATIONS_SEQUENTIAL,
+    OPERATIONS_SPANNING,
+    OPERATIONS_NO_SPARE_NODE,
+    OPERATIONS_DISABLED,
+    OPERATIONS_SHARD_LIMIT,
+    OPERATIONS_OBSTACLE_COUNT
+};
+const char *operations_obstacle_name(enum operations_obstacle obstacle);
+
+// An order of the controller. If it changes several members, it names one of each kind.
+struct operations_move {
+    struct shard_id shard;
+    uint64_t config_epoch;  // of the shard when it was given
+    enum operations_cause cause;
+    struct node_id from;    // 0 = none goes
+    struct node_id to;      // 0 = none comes
+    uint32_t from_percent;  // how busy their loops were
+    uint32_t to_percent;
+};
+
+enum {
+    OPERATIONS_SIZES_MAX = 64,
+    OPERATIONS_STEPS_MAX = 8,
+    OPERATIONS_STEP_SIZE = 160,
+    OPERATIONS_MOVES_MAX = 64,
+};
 
 // Averages per second.
 struct operations_load {
@@ -64,7 +111,10 @@ struct operations_heartbeat {
         uint64_t epoch;                  // in which both were measured; 0 = not measured yet
         double rates[HEAT_CLASS_COUNT];  // the parts of `rate`, to a hundredth
         struct shard_id partner;         // 0 = cross-shard commits are a minor cost
-    } sizes[OPERATIONS_SIZES_MAX];       // of shards that it leads, in turn
+        // These are sent only with `has_moves`.
+        enum operations_obstacle obstacle;
+        bool awaits_split;          // by load
+    } sizes[OPERATIONS_SIZES_MAX];  // of shards that it leads, in turn
     uint32_t step_count;
     struct operations_step {
         struct shard_id shard;
@@ -73,6 +123,9 @@ struct operations_heartbeat {
     bool has_load;                  // false in the extra heartbeat that reports a change of health
     struct operations_load load;
     struct shard_id load_split;  // the right half of its latest split by load; 0 = none
+    bool has_moves;              // needs `has_load`, and cluster version 14
+    uint32_t move_count;
+    struct operations_move moves[OPERATIONS_MOVES_MAX];  // its controller's latest orders
 };
 
 void operations_heartbeat_encode(struct codec_writer *w, const struct operations_heartbeat *self);

@@ -11,8 +11,9 @@
 #define OPERATIONS_SECOND INT64_C(1000000000)
 enum {
     OPERATIONS_TEXT_SIZE = 240,
-    OPERATIONS_WINDOW = 256,      // shards for which a round searches nodes, for each cause
-    OPERATIONS_INCOMING_MAX = 2,  // replicas on their way to one node
+    OPERATIONS_WINDOW = 256,            // shards for which a round searches nodes, for each cause
+    OPERATIONS_INCOMING_MAX = 2,        // replicas on their way to one node
+    OPERATIONS_SATURATED_PERCENT = 80,  // of a loop's time
 };
 
 // Times are signed: another node may have heard something before this node's clock began.
@@ -31,6 +32,7 @@ struct operations_node {
     struct operations_step steps[OPERATIONS_STEPS_MAX];
     struct operations_load load;
     double cost_us;              // loop time per request
+    int64_t pressure_ns;         // grows while a move would relieve it; kept by the controller
     struct node_id bypasses[2];  // the broken link for which this leaving node is needed; 0 = none
 };
 
@@ -55,6 +57,7 @@ struct operations_report {
     uint32_t load;
     double rates[HEAT_CLASS_COUNT];
     struct shard_id partner;
+    enum operations_obstacle obstacle;
 };
 
 // A shard's place in a group of shards that commit together (operations_affinity.c).
@@ -97,7 +100,16 @@ struct operations_shard {
     bool led_here;
     struct operations_meter meter;
     struct operations_report report;
+    int64_t measured_ns;  // when the first report of its epoch arrived
+    int64_t hot_ns;       // since when it has been hot, also before a split; 0 = it is not
+    int64_t awaits_ns;    // since when a split by size or load has been due; 0 = none is
+    bool awaits_load_split;
+    uint64_t yielded_epoch;  // in which a move was canceled for a split
     struct operations_affinity affinity;
+    struct operations_move move;  // the latest order of any controller; shard 0 = none
+    int64_t move_ns;              // when it was given or first heard of
+    bool announces_move;          // this node gave it
+    uint64_t epoch_before_move;   // its config_epoch before the latest move seen here; 0 = none
 };
 
 enum operations_expiry { OPERATIONS_EXPIRY_RUNS, OPERATIONS_EXPIRY_PAUSED, OPERATIONS_EXPIRY_NOW };
@@ -130,6 +142,7 @@ struct operations {
     int64_t handed_ns;               // when leaders were last handed over by region or number
     int64_t even_ns;                 // when this node last had no load worth shedding
     int64_t shed_ns;                 // when it last shed some
+    int64_t weighed_ns;              // when the controller last weighed moves by load
     struct operations_average busy;  // these three as in operations_load
     struct operations_average requests;
     double led_rate;
@@ -176,6 +189,25 @@ void operations__observe_load(const struct operations *self, const struct shard_
                               struct operations_shard *known);
 void operations__hear_load(struct operations *self, struct operations_node *node,
                            const struct operations_heartbeat *heartbeat);
+// Gives the right half of a split its share of what is known about the left one.
+void operations__inherit_load(struct operations *self, const struct shard_descriptor *right);
+// Returns whether the cluster version lets load move replicas.
+bool operations__has_load_moves(const struct operations *self);
+
+// What a replica or a node serves, in requests per second.
+enum { OPERATIONS_LED, OPERATIONS_APPLIED, OPERATIONS_RATES };
+struct operations_rates {
+    double of[OPERATIONS_RATES];  // requests as leader, and writes as any replica
+};
+// Returns those of the shard's leader; zeros unless they were reported recently.
+struct operations_rates operations__rates(const struct operations *self,
+                                          const struct operations_shard *known);
+// Returns the loop time of a node that serves these rates, without its background work.
+uint32_t operations__busy(const struct operations *self, struct node_id node,
+                          struct operations_rates rates);
+uint32_t operations__busy_percent(const struct operations *self, struct node_id node);
+// Returns whether `to` is nearly saturated and busier than `from`, whatever their rates say.
+bool operations__is_busier(const struct operations *self, struct node_id to, struct node_id from);
 // Returns whether this node leads the shard, and has measured its rate itself.
 bool operations__is_measured(const struct operations_shard *known);
 uint32_t operations__rate(const struct operations_shard *known);
@@ -198,6 +230,10 @@ bool operations__is_harmful(const struct operations *self, struct shard_id right
 // --- operations_leaders.c ---
 // Returns how long a reason to move a leader by load must last.
 int64_t operations__hysteresis_ns(const struct operations *self);
+// Returns how well a node suits the keyspace's leaders; lower is better.
+uint32_t operations__leader_rank(const struct operations *self,
+                                 const struct catalog_keyspace *keyspace,
+                                 const struct catalog_node *node);
 // Returns the positions in `nodes` of the fit voters in the shard's best leader region.
 uint64_t operations__best_leaders(const struct operations *self,
                                   const struct shard_descriptor *shard);
@@ -232,7 +268,10 @@ struct operations_place {
     const char *refusal;  // why it gets no replica; NULL = it may
     uint32_t holds;       // replicas that it has or is to get
     uint32_t incoming;
+    uint32_t outgoing;
+    uint32_t sending;                  // copies of the shards that it leads
     double use[OPERATIONS_RESOURCES];  // as if all that is ordered were done
+    struct operations_rates rates;     // likewise
 };
 
 struct operations_view {
@@ -267,6 +306,9 @@ struct shard_tally operations__tally_now(const struct operations_view *view,
 // Returns the shard's share of a mean node.
 double operations__weight(const struct operations_view *view, const struct shard_descriptor *shard,
                           uint32_t resource);
+// Returns the node that leads the shard, or will once its members are these; it may be empty.
+uint64_t operations__leader_among(const struct operations_view *view,
+                                  const struct shard_descriptor *shard, uint64_t members);
 // Counts a move at both ends.
 void operations__count_move(struct operations_view *view, const struct shard_descriptor *shard,
                             uint64_t members);
@@ -367,11 +409,40 @@ void operations__plan(struct operations_view *view, const struct shard_descripto
                       struct operations_plan *out);
 
 // --- operations_balance.c ---
-// Returns the shard of the window whose move pays best, with its plan; NULL when none pays.
+// Updates the pressure on each node. The controller calls it once per round.
+void operations__weigh_load(struct operations *self, struct operations_view *view);
+// Returns the shard of the window whose move pays best, with its plan; NULL when none pays. The
+// cause is LOAD or BALANCE.
 const struct shard_descriptor *operations__balance(struct operations_view *view,
+                                                   enum operations_cause cause,
                                                    const struct catalog_steer *ordered,
                                                    struct operations_plan *out);
+// Returns the nodes to which load could move this node's replica together with its leadership.
+uint64_t operations__heirs(struct operations_view *view, const struct shard_descriptor *shard);
 bool operations__is_ordered(const struct catalog_steer *steer, struct shard_id shard);
+
+// --- operations_moves.c ---
+// Records an order of this node's controller. Without members, it cancels a move.
+void operations__note_move(struct operations *self, const struct operations_view *view,
+                           const struct shard_descriptor *shard, enum operations_cause cause,
+                           uint64_t members);
+void operations__report_moves(const struct operations *self,
+                              struct operations_heartbeat *heartbeat);
+void operations__hear_moves(struct operations *self, const struct operations_heartbeat *heartbeat);
+// Returns whether an operator has moved the shard within placement.rest_ms.
+bool operations__is_placed_by_hand(const struct operations *self,
+                                   const struct shard_descriptor *shard);
+bool operations__is_too_large(const struct operations *self, const struct shard_descriptor *shard);
+void operations__observe_split(const struct operations *self, const struct shard_descriptor *shard,
+                               struct operations_shard *known);
+// Returns whether rebalancing should leave the shard alone, so that it can split.
+bool operations__splits_first(const struct operations *self, const struct operations_shard *known);
+// Returns whether the shard's move should be canceled, so that it can split.
+bool operations__delays_split(const struct operations *self, const struct shard_descriptor *shard);
+// Describes the order that the shard is carrying out, or else the one that last moved it. Returns
+// false if there is none.
+bool operations__describe_move(const struct operations *self, const struct shard_descriptor *shard,
+                               char *out, size_t size);
 
 // --- operations_controller.c ---
 struct operations_round {

@@ -8,6 +8,7 @@
 #include "controlplane/operations/operations_internal.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/shard/shard_keyspace.h"
 
@@ -23,11 +24,10 @@ enum {
     PERCENT = 100,
     FEWER_MIN = 2,
     EVEN_WITHIN_S = 300,
-    SHED_MAX = 64,             // transfers per round
-    SHED_GAP_PERCENT = 10,     // a round ends once it has moved this much of the gap
-    FIT_PERCENT = 75,          // of the gap; a busier shard would mostly reverse it
-    GAIN_MIN_PERCENT = 10,     // of this node's load must be movable
-    SPARE_BELOW_PERCENT = 80,  // of a loop's time
+    SHED_MAX = 64,          // transfers per round
+    SHED_GAP_PERCENT = 10,  // a round ends once it has moved this much of the gap
+    FIT_PERCENT = 75,       // of the gap; a busier shard would mostly reverse it
+    GAIN_MIN_PERCENT = 10,  // of this node's load must be movable
 };
 
 void operations_tolerate_fault(struct operations *self, bool tolerates) {
@@ -80,8 +80,9 @@ static bool are_near(const struct operations *self, const struct catalog_node *a
 
 // A lower rank is better. Without leader regions, the leaders of a strict keyspace stay near that
 // of its first shard, from which they take their floors.
-static uint32_t rank_of(const struct operations *self, const struct catalog_keyspace *keyspace,
-                        const struct catalog_node *node) {
+uint32_t operations__leader_rank(const struct operations *self,
+                                 const struct catalog_keyspace *keyspace,
+                                 const struct catalog_node *node) {
     if (keyspace == NULL) { return 0; }
     if (keyspace->policy.leaders[0] == '\0') {
         const struct catalog_node *first = first_leader(self, keyspace);
@@ -121,7 +122,8 @@ static struct successor successor_of(const struct operations *self,
         const struct operations_node *known = operations__node(self, id);
         if (node == NULL || node_id_equal(id, self->self) || (refused >> i & 1) != 0) { continue; }
         const uint32_t weight = by == BY_LOAD ? known->load.led_rate : known->health.leads;
-        const struct successor next = {id, rank_of(self, keyspace, node), weight, 1U << i};
+        const struct successor next = {id, operations__leader_rank(self, keyspace, node), weight,
+                                       1U << i};
         if (best.node.v == 0 || next.rank < best.rank ||
             (next.rank == best.rank && next.weight < best.weight)) {
             best = next;
@@ -186,7 +188,7 @@ static bool is_pinned(const struct operations *self, const struct shard_descript
     const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
     const struct catalog_node *previous = catalog_node(self->catalog, known->previous);
     return rests(self, shard, known) && previous != NULL &&
-           rank_of(self, keyspace, previous) < rank &&
+           operations__leader_rank(self, keyspace, previous) < rank &&
            keyspace->policy.version <= known->led_version;
 }
 
@@ -196,7 +198,7 @@ static bool is_movable(const struct operations *self, const struct shard_descrip
     const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
     const struct catalog_node *own = catalog_node(self->catalog, self->self);
     if (keyspace == NULL || own == NULL || shard->target_count > 0) { return false; }
-    *out_rank = rank_of(self, keyspace, own);
+    *out_rank = operations__leader_rank(self, keyspace, own);
     return catalog_merge_of(self->catalog, shard) == NULL;
 }
 
@@ -236,9 +238,9 @@ uint64_t operations__best_leaders(const struct operations *self,
     uint32_t best = UINT32_MAX;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const struct catalog_node *node = fit_voter(self, &shard->replicas[i], steady_ns(self));
-        if (node == NULL || rank_of(self, keyspace, node) > best) { continue; }
-        if (rank_of(self, keyspace, node) < best) { nodes = 0; }
-        best = rank_of(self, keyspace, node);
+        if (node == NULL || operations__leader_rank(self, keyspace, node) > best) { continue; }
+        if (operations__leader_rank(self, keyspace, node) < best) { nodes = 0; }
+        best = operations__leader_rank(self, keyspace, node);
         nodes |= operations__bit(operations__node_position(self, node->id));
     }
     return nodes;
@@ -296,18 +298,29 @@ static struct node_id least_loaded(const struct operations *self,
     return next.rank == rank ? next.node : (struct node_id){0};
 }
 
-struct node_id operations_spare_voter(const struct operations *self,
-                                      const struct shard_descriptor *shard) {
-    uint32_t busy = 0;
-    for (uint32_t i = 0; i < shard->replica_count; i++) {
-        const struct operations_node *node = operations__node(self, shard->replicas[i].node);
-        if (node->load.busy >= SPARE_BELOW_PERCENT * OPERATIONS_LOAD_PER_PERCENT) {
-            busy |= 1U << i;
-        }
+static bool has_lighter_heir(const struct operations *self, const struct shard_descriptor *shard) {
+    struct operations_view *view = operations__view_of_nodes(self);
+    bool found = false;
+    for (uint64_t rest = operations__heirs(view, shard); rest != 0 && !found; rest &= rest - 1) {
+        found = gap_for(self, view->places[operations__first(rest)].node->id, 0) > 0;
     }
-    const struct node_id to = least_loaded(self, shard, busy);
+    mem_free(view);
+    return found;
+}
+
+// The half need not fit the gap: a node that leads one large shard would never get relief from
+// nodes that each lead half as much.
+struct node_id operations_right_leader(const struct operations *self,
+                                       const struct shard_descriptor *shard) {
+    uint32_t busier = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        if (operations__is_busier(self, shard->replicas[i].node, self->self)) { busier |= 1U << i; }
+    }
+    const struct node_id to = least_loaded(self, shard, busier);
     const uint32_t half = operations__rate(operations__shard(self, shard->id)) / 2;
-    return gap_for(self, to, half) > 0 ? to : (struct node_id){0};
+    if (to.v != 0 && gap_for(self, to, half) > 0) { return to; }
+    const bool helps = (to.v != 0 && gap_for(self, to, 0) > 0) || has_lighter_heir(self, shard);
+    return helps ? self->self : (struct node_id){0};
 }
 
 struct transfer {

@@ -4,7 +4,9 @@
 // moves, whereas its rate does not.
 #include "controlplane/operations/operations_load.h"
 
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/operations/operations_internal.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 
 #include <string.h>
@@ -134,6 +136,8 @@ void operations_report_load(const struct operations *self, struct operations_hea
             item->epoch = 0;
         }
     }
+    heartbeat->has_moves = operations__has_load_moves(self);
+    if (heartbeat->has_moves) { operations__report_moves(self, heartbeat); }
 }
 
 // A node's loop also works as a gateway and follower for shards led elsewhere. If it serves few
@@ -152,6 +156,29 @@ static double cost_us(const struct operations *self, const struct operations_loa
     return cost;
 }
 
+// Shards are reported in turn, and one turn may be lost.
+static bool is_fresh(const struct operations *self, const struct operations_report *report) {
+    const int64_t turn_seconds =
+        self->shard_count / (OPERATIONS_SIZES_MAX - OPERATIONS_PROMINENT_MAX);
+    return self->now_ns - report->at_ns < (FRESH_SECONDS + 2 * turn_seconds) * OPERATIONS_SECOND;
+}
+
+static void hear_shard(const struct operations *self, const struct operations_node *node,
+                       const struct operations_size *item, struct operations_shard *known) {
+    const uint32_t load = rounded(item->rate * node->cost_us);
+    if (load < operations_hot_load(self)) {
+        known->hot_ns = 0;
+    } else if (known->hot_ns == 0 || !is_fresh(self, &known->report)) {
+        known->hot_ns = node->reported_ns;
+    }
+    if (item->epoch != known->report.epoch) { known->measured_ns = node->reported_ns; }
+    known->report = (struct operations_report){item->epoch, node->reported_ns, item->size, load,
+                                               .partner = item->partner};
+    memcpy(known->report.rates, item->rates, sizeof(item->rates));
+    // A new leader uses this until it has measured the rate itself.
+    if (known->meter.rate.seconds == 0) { known->meter.rate.value = item->rate; }
+}
+
 void operations__hear_load(struct operations *self, struct operations_node *node,
                            const struct operations_heartbeat *heartbeat) {
     if (!heartbeat->has_load) { return; }
@@ -163,33 +190,84 @@ void operations__hear_load(struct operations *self, struct operations_node *node
         const struct operations_size *item = &heartbeat->sizes[i];
         struct operations_shard *known = operations__find_shard(self, item->shard);
         if (known == NULL || item->epoch == 0 || item->epoch < known->report.epoch) { continue; }
-        known->report = (struct operations_report){item->epoch, node->reported_ns, item->size,
-                                                   .load = rounded(item->rate * node->cost_us)};
-        memcpy(known->report.rates, item->rates, sizeof(item->rates));
-        known->report.partner = item->partner;
-        // A new leader uses this until it has measured the rate itself.
-        if (known->meter.rate.seconds == 0) { known->meter.rate.value = item->rate; }
+        hear_shard(self, node, item, known);
+        known->report.obstacle = heartbeat->has_moves ? item->obstacle : OPERATIONS_NOT_HOT;
+        known->awaits_load_split = heartbeat->has_moves && item->awaits_split;
     }
+}
+
+// Until both halves are measured, their nodes would otherwise look more or less busy than they are.
+void operations__inherit_load(struct operations *self, const struct shard_descriptor *right) {
+    const struct shard_descriptor *before =
+        catalog_shard_before(self->catalog, bytes_slice(right->start));
+    struct operations_shard *left =
+        before != NULL ? operations__find_shard(self, before->id) : NULL;
+    struct operations_shard *known = operations__find_shard(self, right->id);
+    if (left == NULL) { return; }
+    for (uint32_t k = 0; k < HEAT_CLASS_COUNT; k++) {
+        if (left->report.epoch < right->epoch) { left->report.rates[k] /= 2; }
+        known->report.rates[k] = left->report.rates[k];
+    }
+    known->report.at_ns = left->report.at_ns;
+    known->affinity.reporter = left->affinity.reporter;
+    known->hot_ns = left->hot_ns;
 }
 
 // --- Queries
 
+bool operations__has_load_moves(const struct operations *self) {
+    return catalog_cluster_version(self->catalog) >= CLUSTER_VERSION_14;
+}
+
+const char *operations_obstacle_name(enum operations_obstacle obstacle) {
+    static const char *const names[OPERATIONS_OBSTACLE_COUNT] = {
+        "",         "observing",     "changing", "hot_key",    "sequential",
+        "spanning", "no_spare_node", "disabled", "shard_limit"};
+    ASSERT(obstacle < OPERATIONS_OBSTACLE_COUNT);
+    return names[obstacle];
+}
+
+struct operations_rates operations__rates(const struct operations *self,
+                                          const struct operations_shard *known) {
+    if (!is_fresh(self, &known->report)) { return (struct operations_rates){{0}}; }
+    const double *rates = known->report.rates;
+    const double writes = rates[HEAT_COMMIT] + rates[HEAT_HOME_PREPARE] + rates[HEAT_OTHER_PREPARE];
+    return (struct operations_rates){
+        {[OPERATIONS_LED] = rates[HEAT_READ] + writes, [OPERATIONS_APPLIED] = writes}};
+}
+
+uint32_t operations__busy(const struct operations *self, struct node_id node,
+                          struct operations_rates rates) {
+    const double most = (rates.of[OPERATIONS_LED] + rates.of[OPERATIONS_APPLIED]) * COST_US_MAX;
+    return (uint32_t)min_u64(operations__node(self, node)->load.busy, rounded(most));
+}
+
+uint32_t operations__busy_percent(const struct operations *self, struct node_id node) {
+    const uint32_t busy = operations__node(self, node)->load.busy;
+    return (uint32_t)min_u64((busy + OPERATIONS_LOAD_PER_PERCENT / 2) / OPERATIONS_LOAD_PER_PERCENT,
+                             100);
+}
+
+// Rates do not show a slower machine, or the work of a gateway.
+bool operations__is_busier(const struct operations *self, struct node_id to, struct node_id from) {
+    return operations__busy_percent(self, to) >= OPERATIONS_SATURATED_PERCENT &&
+           operations__node(self, to)->load.busy >= operations__node(self, from)->load.busy;
+}
+
 struct operations_usage operations_usage_of(const struct operations *self,
                                             const struct shard_descriptor *shard) {
     const struct operations_shard *known = operations__shard(self, shard->id);
-    // Shards are reported in turn, and one turn may be lost.
-    const int64_t turn_seconds =
-        self->shard_count / (OPERATIONS_SIZES_MAX - OPERATIONS_PROMINENT_MAX);
-    const bool fresh =
-        self->now_ns - known->report.at_ns < (FRESH_SECONDS + 2 * turn_seconds) * OPERATIONS_SECOND;
+    const bool fresh = is_fresh(self, &known->report);
+    const bool is_hot = known->hot_ns != 0 && known->hot_ns < self->now_ns;
     const double crossing = fresh ? known->report.rates[HEAT_HOME_PREPARE] : 0;
-    return (struct operations_usage){.known = fresh && known->report.epoch == shard->epoch,
-                                     .size = known->report.size,
-                                     .load = known->report.load,
-                                     .rate = operations__rate(known),
-                                     .commits =
-                                         fresh ? known->report.rates[HEAT_COMMIT] + crossing : 0,
-                                     .crossing = crossing};
+    return (struct operations_usage){
+        .known = fresh && known->report.epoch == shard->epoch,
+        .size = known->report.size,
+        .load = known->report.load,
+        .hot_ns = is_hot ? (uint64_t)(self->now_ns - known->hot_ns) : 0,
+        .rate = operations__rate(known),
+        .commits = fresh ? known->report.rates[HEAT_COMMIT] + crossing : 0,
+        .crossing = crossing};
 }
 
 uint64_t operations_current_size(const struct operations *self,

@@ -15,6 +15,7 @@ struct operations_usage {
     bool known;     // recently reported for the shard's current epoch; if not, the last report
     uint64_t size;  // in bytes
     uint32_t load;
+    uint64_t hot_ns;  // for how long it has been hot, also as part of a larger shard
     uint32_t rate;    // requests per second
     double commits;   // per second, with their first key here; 0 unless recently reported
     double crossing;  // those of them that involve other shards
@@ -27,9 +28,11 @@ uint64_t operations_current_size(const struct operations *self,
 // Returns the load at which a shard is hot: ranges.busy_percent.
 uint32_t operations_hot_load(const struct operations *self);
 
-// Returns a voter that has time to lead half of a shard led here; node 0 if there is none.
-struct node_id operations_spare_voter(const struct operations *self,
-                                      const struct shard_descriptor *shard);
+// Returns who should lead the right half of a hot shard led here: a voter that has time for it, or
+// this node if only further splits or moves can bring the load to a less busy node. Returns node 0
+// if there is no such node.
+struct node_id operations_right_leader(const struct operations *self,
+                                       const struct shard_descriptor *shard);
 
 // Returns whether a split by load would separate keys that commit together: the shard is led with
 // its partners, or a recent split of it proved harmful.
@@ -57,7 +60,7 @@ uint32_t operations_prominent(const struct operations *self,
                               struct shard_id out[OPERATIONS_PROMINENT_MAX]);
 // Returns whether leading two shards like this one on two nodes would relieve neither.
 bool operations_needs_partner(const struct operations *self, struct shard_id shard);
-// Adds the load to a heartbeat whose `sizes` have their shard, size, epoch and partner.
+// Adds the load and the moves to a heartbeat whose `sizes` are complete but for their rates.
 void operations_report_load(const struct operations *self, struct operations_heartbeat *heartbeat);
 
 // --- History

@@ -126,18 +126,60 @@ static uint64_t holders_of(const struct operations_view *view,
     return set;
 }
 
-static void count_incoming(struct operations_view *view, uint64_t set) {
-    for (; set != 0; set &= set - 1) {
-        view->places[operations__first(set)].incoming++;
+// A leader that leaves hands over to the member that replaces it (replica_members.c).
+uint64_t operations__leader_among(const struct operations_view *view,
+                                  const struct shard_descriptor *shard, uint64_t members) {
+    const struct node_id reporter =
+        operations__shard(view->operations, shard->id)->affinity.reporter;
+    const uint64_t leader = operations__set_of(view, reporter);
+    if (leader == 0 || (leader & members) != 0) { return leader; }
+    const uint64_t coming = members & ~holders_of(view, shard);
+    if (coming != 0) { return operations__bit(operations__first(coming)); }
+    const struct shard_replica *newest = &shard->replicas[0];
+    for (uint32_t i = 1; i < shard->replica_count; i++) {
+        if (shard->replicas[i].incarnation > newest->incarnation) { newest = &shard->replicas[i]; }
+    }
+    return operations__set_of(view, newest->node);
+}
+
+static void add_rates(struct operations_view *view, const struct shard_descriptor *shard,
+                      uint64_t members, double sign) {
+    const struct operations_rates rates =
+        operations__rates(view->operations, operations__shard(view->operations, shard->id));
+    if (rates.of[OPERATIONS_LED] <= 0) { return; }
+    const uint64_t leader = operations__leader_among(view, shard, members);
+    for (; members != 0; members &= members - 1) {
+        const uint32_t at = operations__first(members);
+        double *sums = view->places[at].rates.of;
+        sums[OPERATIONS_APPLIED] += sign * rates.of[OPERATIONS_APPLIED];
+        if (operations__bit(at) == leader) {
+            sums[OPERATIONS_LED] += sign * rates.of[OPERATIONS_LED];
+        }
+    }
+}
+
+// A copy to a silent node costs its sender nothing.
+static void count_copies(struct operations_view *view, const struct shard_descriptor *shard,
+                         uint64_t coming, uint64_t going) {
+    const uint64_t leader = operations__leader_among(view, shard, holders_of(view, shard));
+    for (; coming != 0; coming &= coming - 1) {
+        struct operations_place *place = &view->places[operations__first(coming)];
+        place->incoming++;
+        if (leader != 0 && place->alive) { view->places[operations__first(leader)].sending++; }
+    }
+    for (; going != 0; going &= going - 1) {
+        view->places[operations__first(going)].outgoing++;
     }
 }
 
 void operations__count_move(struct operations_view *view, const struct shard_descriptor *shard,
                             uint64_t members) {
     const uint64_t holders = holders_of(view, shard);
-    count_incoming(view, members & ~holders);
+    count_copies(view, shard, members & ~holders, holders & ~members);
     add_use(view, shard, holders & ~members, -1);
     add_use(view, shard, members & ~holders, 1);
+    add_rates(view, shard, holders, -1);
+    add_rates(view, shard, members, 1);
 }
 
 static void add_shard(struct operations_view *view, const struct shard_descriptor *shard) {
@@ -150,13 +192,14 @@ static void add_shard(struct operations_view *view, const struct shard_descripto
         voters |= shard->targets[i].role == SHARD_VOTER ? node : 0;
     }
     add_use(view, shard, targets != 0 ? targets : holders, 1);
+    add_rates(view, shard, targets != 0 ? targets : holders, 1);
     for (uint64_t set = holders | targets; set != 0; set &= set - 1) {
         view->places[operations__first(set)].holds++;
     }
     // An order that stands still for want of a majority takes no turn from others.
     if (targets == 0 || shard_margin(operations__tally_now(view, shard)) < 0) { return; }
     const uint64_t learners = operations__members(view, shard, SHARD_LEARNER);
-    count_incoming(view, (targets & ~holders) | (voters & learners));
+    count_copies(view, shard, (targets & ~holders) | (voters & learners), holders & ~targets);
 }
 
 struct operations_view *operations__view_of_nodes(const struct operations *self) {

@@ -131,15 +131,25 @@ static bool has_too_few_copies(const struct replica_members_view *view) {
     return !replica_members_majority(view->members, has_confirmed_copy, view);
 }
 
+// Prefers a voter that has just come, so that the leader's work moves with its replica.
+static struct node_id successor_of(const struct replica_members_view *view) {
+    struct node_id first = {0};
+    for (uint32_t i = 0; i < view->members->count; i++) {
+        const struct raft_member *member = &view->members->members[i];
+        if (!may_succeed(view, i)) { continue; }
+        if (!member->outgoing) { return member->node; }
+        if (first.v == 0) { first = member->node; }
+    }
+    return first;
+}
+
 // In a joint configuration: the final one, led by somebody who stays.
 static void plan_leave(const struct replica_members_view *view,
                        struct replica_members_decision *out) {
     const struct raft_member *self = raft_membership_find(view->members, view->self);
     bool stays = self != NULL && self->role == RAFT_VOTER;
     if (!stays && view->waited_ns < MEMBERS_TRANSFER_NS) {
-        for (uint32_t i = 0; i < view->members->count && out->transfer.v == 0; i++) {
-            if (may_succeed(view, i)) { out->transfer = view->members->members[i].node; }
-        }
+        out->transfer = successor_of(view);
         if (out->transfer.v != 0) {
             decide(out, REPLICA_MEMBERS_TRANSFER, "transferring leadership to node %" PRIu32,
                    out->transfer.v);

@@ -499,6 +499,37 @@ lightcone_cc_test(
     ],
 )
 
+lightcone_cc_library(
+    name = "traffic",
+    testonly = True,
+    srcs = ["traffic.c"],
+    hdrs = ["traffic.h"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//dataplane/base",
+        "//txn/heat",
+    ],
+)
+
+[lightcone_cc_test(
+    name = name,
+    size = size,
+    srcs = ["growth_test.c"],
+    copts = ["-DNODES=%d" % nodes],
+    tags = [tier],
+    deps = [
+        ":traffic",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/base",
+        "//dataplane/obs",
+    ],
+) for name, nodes, size, tier in [
+    ("growth_test", 12, "medium", "ci"),
+    ("large_growth_test", 64, "enormous", "full"),
+]]
+
 lightcone_cc_test(
     name = "hosts_test",
     srcs = ["hosts_test.c"],

@@ -69,7 +69,8 @@ const struct cli_command commands_op_list = {
     .summary = "list pending operations and what blocks them",
     .details =
         "Lists nodes that are not live and healthy, keyspaces whose shards do not match their "
-        "placement policy, and shards that are moving or merging.",
+        "placement policy, and shards that are moving or merging. Also lists hot shards that "
+        "cannot split, and shards that load has moved in the last ten minutes.",
     .examples = "  lightcone op list\n",
     .run = run_list,
 };

@@ -205,8 +205,8 @@ static const char *advice_for(const char *reason) {
                        "Prefix the keys with a hash or a tenant id."},
         {"spanning", "Cross-shard transactions would cost more than a split saves. "
                      "Give keys that are used together a common prefix."},
-        {"no_spare_node", "No other voter in its leader region has time to lead half of it. "
-                          "Add nodes there, or move a replica to an idle node."},
+        {"no_spare_node", "No node that may lead it is less busy. "
+                          "Add nodes in its leader region, and keep the `balance` setting on."},
         {"changing", "It cannot split during a move or a merge, or while a replica lags."},
         {"disabled", "Load splits need the cluster settings `splits` and `leaders` to be on."},
         {"shard_limit", "The cluster has reached its shard limit. Merge cold shards."},
@@ -259,6 +259,36 @@ static json_t *show_hot_shards(struct cli *cli, const struct gather *gather,
     return array;
 }
 
+// Returns the finished and running moves of these shards; none if the node does not answer.
+static json_t *list_moves(struct cli *cli, struct sums shards) {
+    json_t *moves = json_array();
+    struct err err;
+    const Lightcone__V1__OpListResponse *list =
+        shards.count > 0 ? CALL(cli->session, OpList, NULL, &err, .direct = true) : NULL;
+    for (size_t i = 0; list != NULL && i < list->n_operations; i++) {
+        const Lightcone__V1__Operation *operation = list->operations[i];
+        const bool is_move =
+            strcmp(operation->cause, "moved") == 0 || strcmp(operation->cause, "moving") == 0;
+        for (size_t k = 0; is_move && k < shards.count; k++) {
+            if (shards.items[k].first->shard != operation->id) { continue; }
+            json_t *move = json_object();
+            cli_json_u64(move, "shard", operation->id);
+            cli_json_string(move, "why", operation->why);
+            (void)json_array_append_new(moves, move);
+        }
+    }
+    return moves;
+}
+
+static void print_moves(struct cli *cli, const json_t *moves) {
+    for (size_t i = 0; i < json_array_size(moves); i++) {
+        const json_t *move = json_array_get(moves, i);
+        (void)fprintf(cli->out, "%sShard %" JSON_INTEGER_FORMAT ": %s.\n", i == 0 ? "\n" : "",
+                      json_integer_value(json_object_get(move, "shard")),
+                      json_string_value(json_object_get(move, "why")));
+    }
+}
+
 static void show(struct cli *cli, const struct gather *gather, const struct txn_show_names *names) {
     const size_t limit = args_number(&cli->args, "limit");
     const struct sums shards = hottest(gather, false, limit);
@@ -266,11 +296,12 @@ static void show(struct cli *cli, const struct gather *gather, const struct txn_
     static const char layout[] = ">SHARD, ~KEYSPACE, >READS/S, >WRITES/S, ?~KEY";
     struct columns *shard_rows = describe_sums(cli, shards, false, names);
     struct columns *key_rows = describe_sums(cli, keys, true, names);
+    json_t *moves = list_moves(cli, shards);
     if (cli->format == CLI_JSON) {
-        cli_print_json(cli, json_pack("{s:o,s:o,s:o,s:o}", "shards", columns_json(shard_rows),
+        cli_print_json(cli, json_pack("{s:o,s:o,s:o,s:O,s:o}", "shards", columns_json(shard_rows),
                                       "keys", columns_json(key_rows), "hot_shards",
-                                      show_hot_shards(cli, gather, names, json_array()), "nodes",
-                                      gather_nodes_json(gather)));
+                                      show_hot_shards(cli, gather, names, json_array()), "moves",
+                                      moves, "nodes", gather_nodes_json(gather)));
     } else {
         columns_print(shard_rows, layout);
         if (keys.count > 0) {
@@ -279,8 +310,10 @@ static void show(struct cli *cli, const struct gather *gather, const struct txn_
             cli_note(cli, shards.count > 0 ? "no hot keys" : "no requests in the last ten seconds");
         }
         (void)show_hot_shards(cli, gather, names, NULL);
+        print_moves(cli, moves);
         gather_note_silent(cli, gather);
     }
+    json_decref(moves);
     mem_free(shards.items);
     mem_free(keys.items);
 }
@@ -316,7 +349,8 @@ const struct cli_command commands_shard_hot = {
         "Covers the last ten seconds. Rates are estimated from a sample of 256 requests per second "
         "on each node. A key is shown if it appears in at least five samples. A scan is attributed "
         "to its first key. For a shard above ranges.busy_percent, the command explains why it "
-        "has not split and what to do.",
+        "has not split and what to do. It also shows why a listed shard is moving, or has moved by "
+        "load in the last ten minutes.",
     .examples = "  lightcone shard hot\n"
                 "  lightcone shard hot users --limit 3 --format json\n",
     .options = {options, sizeof(options) / sizeof(options[0])},

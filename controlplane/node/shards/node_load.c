@@ -26,7 +26,6 @@
 struct hot {
     struct shard_id shard;
     uint64_t epoch;
-    uint64_t since_ns;
     uint64_t round_ns;  // when the search's current round began
     struct heat_search *search;
     enum heat_verdict verdict;
@@ -79,9 +78,8 @@ static void track(struct node_load *self, const struct shard_descriptor *shard, 
         if (shard_id_equal(self->hot[i].shard, shard->id)) { return; }
     }
     if (self->hot_count == NODE_HOT_SHARDS_MAX) { return; }
-    self->hot[self->hot_count++] =
-        (struct hot){shard->id, shard->epoch, now_ns, now_ns,
-                     .search = heat_search_start(self->lane->heat, shard->id)};
+    self->hot[self->hot_count++] = (struct hot){
+        shard->id, shard->epoch, now_ns, .search = heat_search_start(self->lane->heat, shard->id)};
 }
 
 static void update_hot_shards(struct node_load *self, uint64_t now_ns) {
@@ -103,35 +101,42 @@ static void update_hot_shards(struct node_load *self, uint64_t now_ns) {
     }
 }
 
-// Returns why the shard cannot split now, or NULL if it can.
-static const char *obstacle(const struct node_load *self, const struct hot *hot,
-                            const struct shard_descriptor *shard) {
+// The halves of a shard inherit its time, so a large load needs one wait, not one per split.
+static bool has_lasted(const struct node_load *self, const struct shard_descriptor *shard) {
+    return operations_usage_of(self->config.operations, shard).hot_ns >= busy_ns(self);
+}
+
+// Returns NOT_HOT if the shard can split now.
+static enum operations_obstacle obstacle_of(const struct node_load *self, const struct hot *hot,
+                                            const struct shard_descriptor *shard) {
     const struct catalog *catalog = self->config.catalog;
-    if (hot->verdict == HEAT_HOT_KEY) { return "hot_key"; }
-    if (hot->verdict == HEAT_SEQUENTIAL) { return "sequential"; }
+    if (hot->verdict == HEAT_HOT_KEY) { return OPERATIONS_HOT_KEY; }
+    if (hot->verdict == HEAT_SEQUENTIAL) { return OPERATIONS_SEQUENTIAL; }
     if (hot->verdict == HEAT_SPANNING ||
         operations_blocks_split(self->config.operations, shard->id)) {
-        return "spanning";
+        return OPERATIONS_SPANNING;
     }
     if (!catalog_setting(catalog, CATALOG_KEY_SPLITS) ||
         !catalog_setting(catalog, CATALOG_KEY_LEADERS)) {
-        return "disabled";
+        return OPERATIONS_DISABLED;
     }
-    if (catalog_shard_count(catalog) >= CATALOG_SPLIT_SHARDS_MAX) { return "shard_limit"; }
+    if (catalog_shard_count(catalog) >= CATALOG_SPLIT_SHARDS_MAX) { return OPERATIONS_SHARD_LIMIT; }
     const struct replica *replica = replica_table_find(self->lane->table, shard->id);
     struct err err;
     if (replica == NULL || !node_splits_are_allowed(self->lane->splits, replica) ||
         replica_may_split(replica, &err) != STATUS_OK) {
-        return "changing";
+        return OPERATIONS_CHANGING;
     }
     // The start of a scan may lie outside the shard, or not be a valid key.
     const struct shard_range range = shard_range_of(shard);
     if (hot->verdict != HEAT_SPLITS || !shard_range_splits_at(&range, bytes_slice(hot->key)) ||
         command_key_check(bytes_slice(hot->key), &err) != STATUS_OK) {
-        return "observing";
+        return OPERATIONS_OBSERVING;
     }
-    if (operations_spare_voter(self->config.operations, shard).v == 0) { return "no_spare_node"; }
-    return hot->round_ns - hot->since_ns >= busy_ns(self) ? NULL : "observing";
+    if (operations_right_leader(self->config.operations, shard).v == 0) {
+        return OPERATIONS_NO_SPARE_NODE;
+    }
+    return has_lasted(self, shard) ? OPERATIONS_NOT_HOT : OPERATIONS_OBSERVING;
 }
 
 uint32_t node_load_hot_shards(const struct node_load *self,
@@ -140,11 +145,16 @@ uint32_t node_load_hot_shards(const struct node_load *self,
     for (uint32_t i = 0; i < self->hot_count; i++) {
         const struct shard_descriptor *shard = still_hot(self, &self->hot[i]);
         if (shard == NULL) { continue; }
-        const char *reason = obstacle(self, &self->hot[i], shard);
+        const enum operations_obstacle obstacle = obstacle_of(self, &self->hot[i], shard);
         const uint32_t load = operations_usage_of(self->config.operations, shard).load;
+        const bool awaits_split = obstacle <= OPERATIONS_CHANGING && has_lasted(self, shard) &&
+                                  operations_right_leader(self->config.operations, shard).v != 0;
         out[count++] = (struct node_hot_shard){
-            shard, (uint32_t)min_u64(load / OPERATIONS_LOAD_PER_PERCENT, 100),
-            reason != NULL ? reason : "observing", bytes_slice(self->hot[i].key)};
+            .shard = shard,
+            .load_percent = (uint32_t)min_u64(load / OPERATIONS_LOAD_PER_PERCENT, 100),
+            .obstacle = obstacle != OPERATIONS_NOT_HOT ? obstacle : OPERATIONS_OBSERVING,
+            .awaits_split = awaits_split,
+            .key = bytes_slice(self->hot[i].key)};
     }
     return count;
 }
@@ -158,10 +168,10 @@ struct bytes *node_load_split_key(struct node_load *self, struct shard_id *out_s
     for (uint32_t i = 0; i < self->hot_count; i++) {
         struct hot *hot = &self->hot[i];
         const struct shard_descriptor *shard = still_hot(self, hot);
-        if (shard == NULL || obstacle(self, hot, shard) != NULL) { continue; }
+        if (shard == NULL || obstacle_of(self, hot, shard) != OPERATIONS_NOT_HOT) { continue; }
         hot->verdict = HEAT_UNDECIDED;  // one attempt per round
         *out_shard = shard->id;
-        *out_to = operations_spare_voter(self->config.operations, shard);
+        *out_to = operations_right_leader(self->config.operations, shard);
         return bytes_ref(hot->key);
     }
     return NULL;
@@ -188,7 +198,9 @@ void node_load_split_done(struct node_load *self, struct shard_id left, struct s
     self->transfer.shard = right;
     self->transfer.to = to;
     self->transfer.deadline_ns = now_ns + TRANSFER_TIMEOUT_NS;
-    timer_by(&self->lane->timers, &self->transfer.timer, now_ns);
+    if (!node_id_equal(to, self->lane->self)) {
+        timer_by(&self->lane->timers, &self->transfer.timer, now_ns);
+    }
 }
 
 // --- Measuring

@@ -15,8 +15,9 @@ enum { NODE_HOT_SHARDS_MAX = 16 };
 struct node_hot_shard {
     const struct shard_descriptor *shard;
     uint32_t load_percent;
-    const char *reason;  // why it has not split; see HotShard in lightcone.proto
-    struct slice key;    // the hot key or a recent median; may be empty
+    enum operations_obstacle obstacle;
+    bool awaits_split;  // its load has lasted, and nothing lasting is in the way
+    struct slice key;   // the hot key or a recent median; may be empty
 };
 
 struct node_load_config {
@@ -39,6 +40,6 @@ const struct operations_history *node_load_history(const struct node_load *self)
 // Returns the key at which a hot shard should split now, or NULL. The caller unrefs it.
 struct bytes *node_load_split_key(struct node_load *self, struct shard_id *out_shard,
                                   struct node_id *out_to);
-// Transfers the leadership of the right half.
+// Transfers the leadership of the right half, unless `to` is this node.
 void node_load_split_done(struct node_load *self, struct shard_id left, struct shard_id right,
                           struct node_id to);

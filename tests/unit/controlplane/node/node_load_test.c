@@ -69,7 +69,7 @@ static bool splits_within(uint32_t seconds, uint32_t keys) {
 static struct slice expect_reason(const char *reason) {
     struct node_hot_shard hot[NODE_HOT_SHARDS_MAX];
     assert_int_equal(node_core_hot_shards(fleet->nodes[leader_of(LEFT)].core, hot), 1);
-    assert_string_equal(hot[0].reason, reason);
+    assert_string_equal(operations_obstacle_name(hot[0].obstacle), reason);
     return hot[0].key;
 }
 

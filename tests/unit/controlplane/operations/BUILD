@@ -22,6 +22,7 @@ lightcone_cc_library(
     deps = [":operations_world"],
 ) for name in [
     "operations_affinity_test",
+    "operations_balance_test",
     "operations_hosts_test",
     "operations_load_test",
     "operations_nodes_test",

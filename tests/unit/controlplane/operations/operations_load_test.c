@@ -248,10 +248,21 @@ TEST(test_load_finds_a_spare_voter_only_in_the_leader_region) {
     transfer(FIRST, 1);
     load(1, 1, 5000);
     world_run(world, MINUTE);
-    assert_int_equal(operations_spare_voter(world->nodes[1].operations, shard(FIRST)).v, 2);
+    assert_int_equal(operations_right_leader(world->nodes[1].operations, shard(FIRST)).v, 2);
     world->nodes[2].other_percent = 90;
     world_run(world, MINUTE);
-    assert_int_equal(operations_spare_voter(world->nodes[1].operations, shard(FIRST)).v, 0);
+    assert_int_equal(operations_right_leader(world->nodes[1].operations, shard(FIRST)).v, 0);
+}
+
+// Half of the shard would reverse the gap, but a quarter will not.
+TEST(test_load_splits_a_shard_that_is_too_large_to_hand_over_half) {
+    start("aaa", 3);
+    load(1, 1, 9000);
+    load(2, 1, 5000);
+    load(3, 1, 5000);
+    world_run(world, MINUTE);
+    assert_int_equal(world->shards[FIRST].leader, 1);
+    assert_int_equal(operations_right_leader(world->nodes[1].operations, shard(FIRST)).v, 1);
 }
 
 // --- History

@@ -243,16 +243,23 @@ static uint64_t round_trip_ns(void *ctx, struct node_id to) {
 
 static void measure(struct world *self, uint32_t id) {
     struct operations_second second = {.start_ns = self->now_ns - SECOND};
+    double followed = 0;
     for (uint32_t i = 0; i < WORLD_SHARDS_MAX; i++) {
-        if (self->shards[i].leader != id) { continue; }
+        const double commits = self->shards[i].rate * self->shards[i].commit_percent / 100.0;
+        if (self->shards[i].leader != id) {
+            if (commits > 0 && (world_voters(self, i) >> id & 1) != 0) { followed += commits; }
+            continue;
+        }
         struct operations *operations = self->nodes[id].operations;
         const double prepares = self->shards[i].rate * self->shards[i].prepare_percent / 100.0;
         operations_count(operations, (struct shard_id){i}, HEAT_OTHER_PREPARE, prepares);
+        operations_count(operations, (struct shard_id){i}, HEAT_COMMIT, commits);
         operations_count(operations, (struct shard_id){i}, HEAT_READ,
-                         self->shards[i].rate - prepares);
+                         self->shards[i].rate - prepares - commits);
         second.requests += self->shards[i].rate;
     }
     second.busy_ns = second.requests * MS / 10 + self->nodes[id].other_percent * SECOND / 100;
+    second.busy_ns += (uint64_t)(followed * MS / 20);
     operations_measure(self->nodes[id].operations, &second);
 }
 
@@ -275,7 +282,8 @@ static void beat(struct world *self, uint32_t id) {
             (struct operations_size){{i},
                                      self->shards[i].mib,
                                      .size = (uint64_t)self->shards[i].mib << 20,
-                                     .epoch = shard->epoch};
+                                     .epoch = shard->epoch,
+                                     .awaits_split = self->shards[i].awaits_split};
         if (operations_needs_partner(self->nodes[id].operations, shard->id)) {
             heartbeat.sizes[heartbeat.size_count - 1].partner.v = self->shards[i].partner;
         }
@@ -296,17 +304,26 @@ static void beat(struct world *self, uint32_t id) {
 
 static void carry_out(struct world *self, const struct shard_descriptor *shard) {
     struct catalog_report_shard report = {.shard = shard->id, .config_epoch = shard->config_epoch};
+    struct world_shard *state = &self->shards[shard->id.v];
     uint32_t added = 0;
+    uint32_t newcomer = 0;
     if (shard->target_count == 0 || ++self->shards[shard->id.v].waited < MOVE_S) { return; }
+    if (self->shards[shard->id.v].is_stuck && !shard_descriptor_is_reached(shard)) { return; }
     report.config_epoch += !shard_descriptor_is_reached(shard);
     for (; report.replica_count < shard->target_count; report.replica_count++) {
         const struct shard_target *target = &shard->targets[report.replica_count];
         const struct shard_replica *held = shard_descriptor_replica(shard, target->node);
         if (held == NULL && !is_up(self, target->node.v)) { return; }
+        if (held == NULL && target->role == SHARD_VOTER) { newcomer = target->node.v; }
         added += held == NULL && !shard_id_equal(shard->id, SHARD_CATALOG);
         report.replicas[report.replica_count] =
             (struct shard_replica){target->node, target->role,
                                    held != NULL ? held->incarnation : report.config_epoch, false};
+    }
+    if (newcomer != 0 && is_up(self, state->leader) &&
+        shard_descriptor_target(shard, (struct node_id){state->leader}) == NULL) {
+        state->leader = newcomer;
+        state->term++;
     }
     self->moves += added;
     self->shards[shard->id.v].waited = 0;

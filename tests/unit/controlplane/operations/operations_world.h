@@ -35,7 +35,10 @@ struct world {
         uint64_t term;
         uint32_t mib;
         uint32_t rate;             // requests per second, of 100 us each
-        uint32_t prepare_percent;  // of those; the others are reads
+        uint32_t prepare_percent;  // of those
+        uint32_t commit_percent;   // likewise; the others are reads
+        bool awaits_split;
+        bool is_stuck;  // its moves never end
         uint32_t partner;
         uint32_t waited;
         bool unreported;         // its leader does not know its size

@@ -210,11 +210,13 @@ static void test_members_leaving_leader_transfers_first(void **state) {
     take(&plan);
     (void)step(&plan);
     take(&plan);
-    plan.sight.unfit[2] = true;
+    assert_int_equal(step(&plan), REPLICA_MEMBERS_TRANSFER);
+    assert_int_equal(plan.decision.transfer.v, 4);  // it replaces the leader
+    plan.sight.unfit[2] = plan.sight.unfit[4] = true;
     assert_int_equal(step(&plan), REPLICA_MEMBERS_TRANSFER);
     assert_false(plan.decision.propose);
     assert_int_equal(plan.decision.transfer.v, 3);
-    plan.sight.unfit[3] = plan.sight.unfit[4] = true;
+    plan.sight.unfit[3] = true;
     assert_int_equal(step(&plan), REPLICA_MEMBERS_TRANSFER);
     assert_int_equal(plan.decision.transfer.v, 0);
     plan.view.waited_ns = UINT64_C(10000000000);
