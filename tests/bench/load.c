@@ -75,11 +75,14 @@ bool load_next(struct load *load, struct load_operation *out) {
     if (atomic_load(&load->preloading)) { return load_next_preload(load, out); }
     if (atomic_load(&load->stopping)) { return false; }
     out->kind = load_choose(load);
-    if (out->kind == LOAD_PUT2 || out->kind == LOAD_PAIR) {
+    const bool is_pair = out->kind == LOAD_PUT2 || out->kind == LOAD_PAIR;
+    if (is_pair && !load->config.scattered) {
         load_next_pair(load, out);
         return true;
     }
-    out->key_count = out->kind == LOAD_PUT10 || out->kind == LOAD_GET10 ? LOAD_OPS_MAX : 1;
+    out->key_count = out->kind == LOAD_PUT10 || out->kind == LOAD_GET10 ? LOAD_OPS_MAX
+                     : is_pair                                          ? 2
+                                                                        : 1;
     if (load->config.scattered) {
         load_next_scattered(load, out);
         return true;
@@ -222,7 +225,7 @@ static const char load_usage[] =
     "  --read-percent N                 of mixed (90)\n"
     "  --keyspace NAME                  of lightcone (bench)\n"
     "  --preload                        put every key first\n"
-    "  --scattered                      put10 and get10 use random keys, not adjacent ones\n"
+    "  --scattered                      the keys of one operation are random\n"
     "  --random-ids                     transaction ids do not begin with the time\n"
     "  --random-values                  values are incompressible\n"
     "  --via-gateway                    do not route to leaders\n"

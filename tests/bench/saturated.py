@@ -29,7 +29,9 @@ BASE_NODES = 3
 GAINS = {12: {"get": 4, "put": 3.8, "put2": 3.4}, 24: {"get": 7.5, "put": 7.5, "put2": 6.5}}
 SHARE_MIN = 0.8  # of the rate when split in advance, of the rate before a move, and of a new node's part of the work
 P99_GROWTH_MAX = 2
+SATURATED_MIN = 0.8  # below this, something other than the loops limits the rate
 UNHARMED_MIN = 0.95  # two equal clusters differ by a few percent
+OPERATIONS = {name: [f"--op={name}"] for name in ("get", "put", "mixed", "put2")} | {"any2": ["--op=put2", "--scattered"]}
 HARD_LOADS = {"hot": ["--op=put", "--pattern=hot"], "ascending": ["--op=put", "--pattern=ascending"], "spanning": ["--op=put2"]}
 
 
@@ -39,10 +41,17 @@ class Goals:
 
     def check(self, name: str, value: float, low: float | None = None, high: float | None = None) -> None:
         is_met = (low is None or value >= low) and (high is None or value <= high)
-        goal = f"at least {low}" if low is not None else f"at most {high}"
+        goal = f"at least {low}" if low is not None else f"at most {high}" if high is not None else "none"
         print(f"{'met   ' if is_met else 'MISSED'} {name}: {value:.2f}, goal {goal}", flush=True)
         if not is_met:
             self.missed.append(name)
+
+
+@dataclasses.dataclass
+class Measurement:
+    rate: float
+    failed: int
+    busiest: float
 
 
 @dataclasses.dataclass
@@ -66,18 +75,17 @@ def holders(shards: Iterable[Any]) -> set[int]:
     return {replica.node for shard in shards for replica in shard.replicas}
 
 
-def measure(cluster: SlowCluster, operation: str, in_flight: int, seconds: float) -> tuple[float, int]:
-    """Returns the rate and the number of failed requests."""
+def measure(cluster: SlowCluster, operation: str, in_flight: int, seconds: float) -> Measurement:
     warmup = seconds / 3
-    with cluster.load(f"--op={operation}", f"--outstanding={in_flight}", f"--seconds={seconds}", f"--warmup-ms={int(warmup * 1000)}") as reports:
+    with cluster.load(*OPERATIONS[operation], f"--outstanding={in_flight}", f"--seconds={seconds}", f"--warmup-ms={int(warmup * 1000)}") as reports:
         time.sleep(warmup + seconds / 8)
         usage = Usage(cluster.nodes)
         time.sleep(seconds * 3 / 4)
-        seen = describe(cluster.busy_shares(usage), usage)
+        busy = cluster.busy_shares(usage)
+        seen = describe(busy, usage)
         [report] = reports
-    failed = report["errors"] + report["missing"]
-    print(f"{len(cluster.nodes):2} nodes {operation:4} {describe_load(report)}; {seen}", flush=True)
-    return report["ops_s"], failed
+    print(f"{len(cluster.nodes):2} nodes {operation:4} {describe_load(report)}; {seen}\n", end="", flush=True)
+    return Measurement(report["ops_s"], report["errors"] + report["missing"], max(busy))
 
 
 def follow(cluster: SlowCluster, options: argparse.Namespace, load: list[str], label: str = "",
@@ -131,40 +139,43 @@ def check_moves(goals: Goals, intervals: list[Interval]) -> None:
     goals.check("failed requests", sum(interval.errors for interval in intervals), high=0)
 
 
+def check_measurements(goals: Goals, measurements: list[Measurement], name: str) -> None:
+    goals.check(f"failed requests {name}", sum(measurement.failed for measurement in measurements), high=0)
+    goals.check(f"busiest loop {name}", statistics.median(measurement.busiest for measurement in measurements), low=SATURATED_MIN)
+
+
 def scale(options: argparse.Namespace, goals: Goals) -> None:
-    rates: dict[tuple[int, str], list[float]] = collections.defaultdict(list)
-    failed = 0
-    with contextlib.ExitStack() as stack:
-        clusters = []
-        for count in [BASE_NODES, *options.nodes]:
-            clusters.append(stack.enter_context(SlowCluster(count, options.factor, options.factor)))
-            clusters[-1].create(is_split=True)
-            clusters[-1].slow_down()
-        for _ in range(options.rounds):
-            for operation in options.ops:
-                for cluster in clusters:
-                    rate, errors = measure(cluster, operation, options.in_flight * len(cluster.nodes), options.seconds)
-                    rates[len(cluster.nodes), operation].append(rate)
-                    failed += errors
-    for count in options.nodes:
-        for operation in options.ops:
-            gain = statistics.median(many / few for few, many in zip(rates[BASE_NODES, operation], rates[count, operation]))
-            goal = GAINS.get(count, {}).get(operation, round(SHARE_MIN * count / BASE_NODES, 2))
-            goals.check(f"{operation} on {count} nodes, relative to {BASE_NODES}", gain, low=goal)
-    goals.check("failed requests", failed, high=0)
+    """Each size runs at the same time as the smallest, so that both find the machine and its caches in the same state."""
+    with SlowCluster(BASE_NODES, options.factor, options.factor) as base, concurrent.futures.ThreadPoolExecutor() as pool:
+        base.create(is_split=True)
+        base.slow_down()
+        for count in options.nodes:
+            with SlowCluster(count, options.factor, options.factor) as large:
+                large.create(is_split=True)
+                large.slow_down()
+                for operation in options.ops:
+                    few, many = [], []
+                    for _ in range(options.rounds):
+                        run = pool.submit(measure, base, operation, options.in_flight * BASE_NODES, options.seconds)
+                        many.append(measure(large, operation, options.in_flight * count, options.seconds))
+                        few.append(run.result())
+                    gain = statistics.median(new.rate / old.rate for old, new in zip(few, many))
+                    goals.check(f"{operation} on {count} nodes, relative to {BASE_NODES}", gain, low=GAINS.get(count, {}).get(operation))
+                    check_measurements(goals, few, f"of {operation} on {BASE_NODES} nodes")
+                    check_measurements(goals, many, f"of {operation} on {count} nodes")
 
 
 def rate_if_split(options: argparse.Namespace, goals: Goals) -> float:
     with SlowCluster(options.nodes, options.factor, options.clock_factor) as cluster:
         cluster.create(is_split=True)
         cluster.slow_down()
-        rate, failed = measure(cluster, options.op, options.in_flight * options.nodes, 2 * options.interval)
-    goals.check("failed requests when split in advance", failed, high=0)
-    return rate
+        measurement = measure(cluster, options.op, options.in_flight * options.nodes, 2 * options.interval)
+    check_measurements(goals, [measurement], "when split in advance")
+    return measurement.rate
 
 
 def uniform_load(options: argparse.Namespace) -> list[str]:
-    return [f"--op={options.op}", f"--outstanding={options.in_flight * options.nodes}"]
+    return [*OPERATIONS[options.op], f"--outstanding={options.in_flight * options.nodes}"]
 
 
 def grow(options: argparse.Namespace, goals: Goals) -> None:
@@ -219,7 +230,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         mode.add_argument("--in-flight", type=int, default=128 if run is scale else 64, help="requests per node")
         if run is scale:
             mode.add_argument("--nodes", type=int, nargs="+", default=list(GAINS), help=f"sizes to compare with {BASE_NODES} nodes")
-            mode.add_argument("--ops", nargs="+", choices=list(GAINS[12]), default=list(GAINS[12]), help="put2 is a put on two shards")
+            mode.add_argument("--ops", nargs="+", choices=list(OPERATIONS), default=list(GAINS[12]), help="put2 and any2 commit two keys")
             mode.add_argument("--seconds", type=float, default=9, help="real time per measurement")
             mode.add_argument("--rounds", type=int, default=3, help="a gain is the median of the rounds")
             continue

@@ -61,7 +61,7 @@ class Modes(unittest.TestCase):
     def test_scale(self):
         code, output = run("scale", "--nodes=4", "--factor=10", "--seconds=1", "--rounds=1", "--in-flight=16")
         self.assertEqual(output.count("on 4 nodes, relative to 3"), 3, output)
-        self.assertIn("met    failed requests", output)
+        self.assertEqual(output.count("met    failed requests"), 6, output)
         self.assertEqual(code, int("MISSED" in output))
 
     def test_grow(self):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster whose shard loops run on slow cores (slow_core.c), and closed-loop load on it."""
-import collections
 import contextlib
+import functools
 import json
 import mmap
 import os
@@ -18,7 +18,8 @@ from peers import BIN, Cluster, SlowDisk, wait
 import procfs
 from cluster import Node, move
 
-KEYSPACE, KEYS, SHARDS_PER_NODE = "bench", 20000, 4
+KEYSPACE, SHARDS_PER_NODE = "bench", 4
+KEYS_PER_NODE = 4000  # the requests in flight grow with the nodes too, so conflicts stay equally likely
 SYNC_MS = 0.25  # before it is slowed
 HEADER, PACE, PACES_MAX = struct.Struct("qq"), struct.Struct("qqqqq"), 1024  # as in slow_core.c
 NOTICE_NS = 300_000_000
@@ -49,9 +50,15 @@ class Pace:
         time.sleep(NOTICE_NS / 1e9)
 
 
+@functools.cache
+def loop_thread(node: Node) -> pathlib.Path:
+    wait(lambda: procfs.threads(node.process.pid, "shard"), 60, f"the shard loop of node {node.number}")
+    return procfs.threads(node.process.pid, "shard")[0]
+
+
 def loop_seconds(node: Node) -> float:
     """Returns the CPU time of the node's shard loop."""
-    return sum(int(procfs.read(task / "schedstat").split()[0]) for task in procfs.threads(node.process.pid, "shard")) / 1e9
+    return int((loop_thread(node) / "schedstat").read_text().split()[0]) / 1e9
 
 
 def idle_core_seconds() -> float:
@@ -75,10 +82,11 @@ class Usage:
 
 
 class SlowCluster:
-    """Runs at full speed until slow_down. Each node has a zone and a host of its own, in one region."""
+    """The loops run at full speed until slow_down. Each node has a zone and a host of its own, in one region."""
 
     def __init__(self, count: int, core_factor: int, clock_factor: int, spare_count: int = 0) -> None:
         self.core_factor, self.clock_factor, self.free_share = core_factor, clock_factor, 0.0
+        self.key_count = KEYS_PER_NODE * (count + spare_count)
         # If the clocks run faster than the loops, a turn could outlast a liveness lease.
         lease_ms = min(700 * core_factor // clock_factor, 5000)
         self.cluster = Cluster(count + spare_count, f"support_duration_ms: {max(lease_ms, 700)}", http=True)
@@ -114,15 +122,12 @@ class SlowCluster:
 
     def create(self, is_split: bool) -> None:
         """Creates and fills a keyspace with default options: of one shard, or split evenly over all nodes."""
+        self.pace.set(min(self.clock_factor, 5), 1, 0)  # Filling overloads the machine, which must not cause elections.
         count = SHARDS_PER_NODE * len(self.nodes) if is_split else 1
-        self.cluster.create(KEYSPACE, count, splits=[b"key-%012d" % (KEYS * i // count) for i in range(1, count)])
-        with self.load("--op=get", "--preload", "--outstanding=256", "--seconds=1", "--warmup-ms=0") as reports:
+        self.cluster.create(KEYSPACE, count, splits=[b"key-%012d" % (self.key_count * i // count) for i in range(1, count)])
+        with self.load("--op=get", "--preload", "--outstanding=1024", "--seconds=2", "--warmup-ms=0") as reports:
             list(reports)
         wait(lambda: all(shard.leader for shard in self.shards()), 60, "a leader of each shard")
-
-    def leader_counts(self) -> list[int]:
-        counts = collections.Counter(shard.leader for shard in self.shards())
-        return sorted([*counts.values(), *[0] * (len(self.nodes) - len(counts))])
 
     def slow_down(self, free_share: float | None = None) -> None:
         """Timers that run faster than the loop cause too much work for it. The excess is measured while idle, and not charged."""
@@ -145,7 +150,7 @@ class SlowCluster:
     def load(self, *arguments: str) -> Iterator[Iterator[dict[str, Any]]]:
         """Starts tests/bench/load, and gives its reports as they come."""
         command = [str(BIN / "tests/bench/load"), "--address", ",".join(node.rpc for node in self.nodes[:3]), f"--keyspace={KEYSPACE}",
-                   f"--keys={KEYS}", *arguments]
+                   f"--keys={self.key_count}", *arguments]
         log = pathlib.Path(self.cluster.directory.name, "load.log")
 
         def reports() -> Iterator[dict[str, Any]]:
