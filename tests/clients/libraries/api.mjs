@@ -105,6 +105,16 @@ test('a message cannot be acknowledged beside a transaction', async () => {
   }
 });
 
+test('a number stays exact wherever it stands in the text', async () => {
+  const numbers = [['9007199254740993', 9007199254740993n], ['-1E-999', new JsonNumber('-1E-999')], ['1.5e+999', new JsonNumber('1.5e+999')]];
+  for (const [text, n] of numbers) {
+    for (const [json, value] of [[text, n], [`[${text}]`, [n]], [`[0,${text}]`, [0, n]], [`{"a":${text}}`, { a: n }], [`{"a":\n\t${text}}`, { a: n }]]) {
+      await db.put('exact', json);
+      assert.deepEqual(await db.getJson('exact'), value, json);
+    }
+  }
+});
+
 test('JSON keeps numbers exact, and refuses what it would lose', async () => {
   const value = { id: 1300000000000000123n, ratio: new JsonNumber('0.12345678901234567890123'), float: 2 ** 60, text: '"12345678901234567890' };
   await db.putJson('exact', value);

@@ -160,7 +160,8 @@ class BatchStream {
     if (this.#partBytes > REPLY_MAX) throw new RangeError(`a reply is larger than ${REPLY_MAX} bytes`);
     if (moreParts) return;
     this.#partBytes = 0;
-    this.#deliver(REPLY.decode(Buffer.concat(this.#parts.splice(0))), now);
+    const parts = this.#parts.splice(0);
+    this.#deliver(REPLY.decode(parts.length === 1 ? part : Buffer.concat(parts)), now);
   }
 
   #deliver(reply, now) {

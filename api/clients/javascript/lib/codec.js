@@ -19,7 +19,7 @@ const ENTRY = new Type('Entry').add(new Field('key', 1, 'string')).add(new Field
 const writer = new Writer();
 const compiled = new Map(); // by type
 
-// The rows of a scan, which are decoded one at a time. Those of many concurrent pages would live long enough for the garbage collector to copy them.
+// The rows of a scan or the documents of a find, which are decoded one at a time. Those of many concurrent pages would live long enough for the garbage collector to copy them.
 class LazyList {
   #codec;
   #reader;
@@ -63,7 +63,7 @@ class LazyList {
   }
 }
 
-const isLazy = (field) => field.fullName === '.lightcone.v1.ScanResponse.rows';
+const isLazy = (field) => ['.lightcone.v1.ScanResponse.rows', '.lightcone.v1.DocFindResponse.documents'].includes(field.fullName);
 const isEnum = (field) => field.resolvedType instanceof Enum;
 const isMessage = (field) => field.map || field.resolvedType instanceof Type;
 const wireTypeOf = (field) => (isMessage(field) ? DELIMITED : types.basic[field.type] ?? 0);

@@ -70,7 +70,7 @@ class Collection {
   async #get(name, keys, rest, convert) {
     const [call, options] = this.#reading(name, rest);
     const request = this.#readRequest(call, options);
-    request.keys = Array.from(keys, toDocKey);
+    request.keys = [...keys].map(toDocKey);
     if (request.keys.length === 0) return [];
     const { header, documents } = await (call ? call.ask('DocGet', request) : this.#txn[ASK]('docGet', request));
     call?.nodes.observe(header.certificate?.timestamp ?? 0n);
@@ -96,7 +96,7 @@ class Collection {
     const [call, options] = this.#reading(name, rest, own);
     const request = this.#readRequest(call, options);
     request.index = index;
-    request.values = Array.from(values, (value) => toIndexedValue(index, value));
+    request.values = [...values].map((value) => toIndexedValue(index, value));
     request.lower = toBound(index, options.start, false);
     request.upper = toBound(index, options.end, true);
     return [call, request, options];
@@ -124,7 +124,7 @@ class Collection {
     for (const found = []; ;) {
       request.limit = Math.min(limit - found.length, PAGE_DOCUMENTS);
       const page = await this.#page(call, request);
-      for (const message of page.documents) found.push(documentOf(this.#name, message));
+      for (let i = 0; i < page.documents.length; i += 1) found.push(documentOf(this.#name, page.documents.at(i)));
       if (!Collection.#advance(call, request, page) || found.length >= limit) return found;
     }
   }

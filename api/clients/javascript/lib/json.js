@@ -14,7 +14,7 @@ const PLAIN_LEVELS = 16; // Deeper values, and cycles, take the slow path.
 // Before Node.js 22, JSON gives no access to the text of a number, so a marked string stands in for it.
 const MARK = randomUUID();
 const STAND_INS = new RegExp(`"${MARK}([^"]*)"`, 'g');
-const MAY_ROUND = /[\d.]{16}|\d[eE][+-]?\d{3}/;
+const MAY_ROUND = /(?:^|[:,[\s])-?\d(?:[\d.]{15}|[\d.]*[eE][+-]?\d{3})/; // Its start rules out most strings, such as hashes and UUIDs.
 const TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g; // strings and numbers
 
 // Names a value whose content JSON.stringify would lose. `given` is what it was before its toJSON.
