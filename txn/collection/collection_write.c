@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // DocWrite. A result comes from the stored outcome, which may be that of an earlier copy of the
-// request. So a rejection is stored as a code, and the documents to return are computed again from
-// the state just before the commit.
+// request. So a rejection is stored as a code, and unless this attempt is known to have committed,
+// the documents to return are computed again from the state just before the commit.
 #include "dataplane/codec/json_edit.h"
 #include "txn/collection/collection_plan.h"
 #include "txn/command/command_completion.h"
@@ -350,7 +350,9 @@ static void on_ended(struct collection_op *op, const struct router_result *resul
         }
         return;
     }
-    const bool has_results = self->is_accepted && (writes->is_only_copy || !returns(writes, true));
+    const bool is_own =
+        writes->is_only_copy || hlc_equal(result->bounds.unchanged_until, self->outcome.timestamp);
+    const bool has_results = self->is_accepted && (is_own || !returns(writes, true));
     if (has_results || !returns(writes, false)) {
         finish_with_outcome(op);
         return;

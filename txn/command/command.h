@@ -329,7 +329,7 @@ struct command_order {
 struct command_bounds {
     struct hlc_ts watermark;  // with `publishes`: this timestamp is published
     // With `publishes`, for a strong read of keys: the rows are the same at every snapshot up to
-    // this one.
+    // this one. For a completed commit: its timestamp, if this attempt's reads were validated.
     struct hlc_ts unchanged_until;
     struct hlc_ts expiry;  // for a follower read of a range: no key of the shard expires later
 };

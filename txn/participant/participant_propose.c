@@ -66,6 +66,17 @@ static void answer_applied(const struct participant_exec *self,
     }
 }
 
+// Tells the gateway that this very attempt has committed, and not an earlier copy of the request,
+// whose timestamp would lie below the entry's.
+static void confirm_reads(const struct participant_exec *self,
+                          const struct replica_proposal_result *result,
+                          struct command_response *out) {
+    if (self->kind == COMMAND_COMMIT && out->status == STATUS_OK &&
+        hlc_equal(out->certificate.timestamp, result->timestamp)) {
+        out->bounds.unchanged_until = hlc_smaller(self->unchanged_until, result->timestamp);
+    }
+}
+
 // What apply said of one attempt. False for other answers.
 static bool txn_answer(const struct replica_proposal_result *result,
                        struct command_txn_answer *out) {
@@ -148,6 +159,7 @@ static void on_proposed(struct replica_proposal *proposal,
         if (waits_after_all(self, result)) { return; }
         note_prepare(self, result);
         answer_applied(self, result, &response);
+        confirm_reads(self, result, &response);
         explain_refusal(self, result, &response);
         if (self->kind == COMMAND_RETAIN) { participant__answer_space(self, &response); }
     } else {
@@ -508,6 +520,8 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     }
     struct buf entry = participant__buf_take(self->participant);
     name_request(self, &reader, &entry);
+    const bool has_own_reads = reader.read_count > 0 && command_completion_of(commit).has_hashes;
+    self->unchanged_until = has_own_reads ? HLC_MAX : HLC_ZERO;
     self->proposed_txn = reader.txn;
     ended = propose_writes(self, replica, merges, NULL, out);
     if (self->pending) { participant__note_release(self); }

@@ -71,6 +71,21 @@ TEST(test_an_insert_and_an_update_each_take_one_commit) {
 TEST_AGAIN(test_an_insert_and_an_update_each_take_one_commit, whole, setup_whole,
            collection_teardown);
 
+TEST_WITH(test_an_update_returns_its_document_without_reading_it_again, setup_whole,
+          collection_teardown) {
+    insert("ann", json("{'n':0}"));
+    struct collection_write write = addition("ann", json("1"));
+    write.returns_document = true;
+    for (uint32_t node = 1; node <= 2; node++) {
+        const struct router *router = node_core_router(fleet->nodes[node].core);
+        const uint64_t before = router_stats(router).calls;
+        const struct request *request = wait_for(start_write(node, 0, write));
+        expect_end(request, STATUS_OK, "");
+        assert_true(slice_equal(request->documents[0].json, printed("{\"n\":%u}", node)));
+        assert_int_equal(router_stats(router).calls, before + 2);
+    }
+}
+
 TEST(test_an_update_leaves_unchanged_entries_alone_and_a_put_repairs_them) {
     insert("ann", json("{'email':'a'}"));
     const struct hlc_ts version = stored(entry_key(1, "a")).version;
