@@ -105,8 +105,8 @@ void *collection__state(struct collection_op *op, size_t size, void (*release)(v
 
 static struct collection_chunk *add_chunk(struct collection_run *run, size_t size) {
     struct fair_pool *pool = &run->op.service->memory;
-    struct collection_chunk *chunk = mem_alloc(sizeof(*chunk) + size);
-    chunk->size = size;
+    struct collection_chunk *chunk = mem_realloc(NULL, sizeof(*chunk) + size);
+    *chunk = (struct collection_chunk){.size = size};
     run->is_over_budget |= !fair_pool_admits(pool, run->owner, size);
     fair_pool_charge(pool, run->owner, size);
     run->memory_size += size;
@@ -117,7 +117,7 @@ static struct collection_chunk *add_chunk(struct collection_run *run, size_t siz
     return chunk;
 }
 
-void *collection__alloc(struct collection_op *op, size_t size) {
+static void *alloc_uninitialized(struct collection_op *op, size_t size) {
     struct collection_run *run = collection__run_of(op);
     struct collection_chunk *chunk = run->chunks;
     size = (size + alignof(max_align_t) - 1) & ~(alignof(max_align_t) - 1);
@@ -128,9 +128,13 @@ void *collection__alloc(struct collection_op *op, size_t size) {
     return chunk->bytes + chunk->used - size;
 }
 
+void *collection__alloc(struct collection_op *op, size_t size) {
+    return memset(alloc_uninitialized(op, size), 0, size);
+}
+
 struct slice collection__copy(struct collection_op *op, struct slice bytes) {
     if (bytes.size == 0) { return SLICE_EMPTY; }
-    return slice_make(memcpy(collection__alloc(op, bytes.size), bytes.data, bytes.size),
+    return slice_make(memcpy(alloc_uninitialized(op, bytes.size), bytes.data, bytes.size),
                       bytes.size);
 }
 

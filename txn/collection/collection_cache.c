@@ -13,7 +13,7 @@
 #define LOAD_PAUSE_NS   UINT64_C(100000000)  // between the loads of one entry
 #define LOAD_TIMEOUT_NS UINT64_C(2000000000)
 
-enum { LOADS_MAX = 64 };
+enum { LOADS_MAX = 64, BUSY_USES = 16 };
 
 // --- Entries
 
@@ -112,6 +112,14 @@ void collection__cache_distrust(struct collection_cache *self, struct slice root
                                 struct hlc_ts cutoff) {
     struct collection_cached *entry = find(self, root);
     if (entry != NULL) { entry->cutoff = hlc_larger(entry->cutoff, cutoff); }
+}
+
+bool collection__cache_count_use(struct collection_cache *self, struct slice root) {
+    struct collection_cached *entry = find(self, root);
+    if (entry == NULL) { entry = add(self, root, (struct collection_content){0}); }
+    if (entry->use_count == BUSY_USES) { return true; }
+    entry->use_count++;
+    return false;
 }
 
 // --- For calls

@@ -26,6 +26,7 @@ struct collection_cached {
     struct hlc_ts cutoff;      // the highest that has refused it
     uint64_t trusted_ns;
     uint64_t next_load_ns;
+    uint32_t use_count;  // stops counting once the name is busy
     struct table_handle hh;
     uint8_t root[];
 };
@@ -59,6 +60,9 @@ struct hlc_ts collection__cache_trust(const struct collection_cached *entry, uin
 // A shard has refused the entry, and admits a `schema_at` from `cutoff` on.
 void collection__cache_distrust(struct collection_cache *self, struct slice root,
                                 struct hlc_ts cutoff);
+// Counts a commit, and returns whether the name has had so many that a load costs less than their
+// assumptions.
+bool collection__cache_count_use(struct collection_cache *self, struct slice root);
 // Says that a commit has use for a trusted entry. If there is none, or its trust will soon end,
 // this starts one load in the background, which serves all commits.
 void collection__cache_refresh(struct collection_service *service, struct slice root);

@@ -93,7 +93,8 @@ static void add_scope(struct collection_plan *self, struct draft *draft,
                       struct collection_scope *scope) {
     struct command_attempt *attempt = &draft->attempt;
     const bool wants_trust = scope->cell == NULL && may_trust(scope) &&
-                             (self->prefers_trust || !involves_shard_of(self, draft, scope->key));
+                             (self->prefers_trust || !involves_shard_of(self, draft, scope->key) ||
+                              collection__cache_count_use(&self->op->service->cache, scope->root));
     if (wants_trust) { collection__cache_refresh(self->op->service, scope->root); }
     if (wants_trust && scope->trusted_at.v != 0) {
         attempt->schema_at = attempt->schema_at.v == 0

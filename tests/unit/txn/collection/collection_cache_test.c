@@ -65,6 +65,22 @@ TEST(test_trust_ends_after_a_minute_unless_it_is_used) {
     assert_true(update_spans_shards());
 }
 
+// Only a load gives the shard a cutoff before its first index.
+TEST_WITH(test_a_busy_name_is_trusted_on_one_shard_and_misses_no_index, collection_setup_whole,
+          collection_teardown) {
+    const struct shard_id shard =
+        gateway_shard_of(node_core_gateway(fleet->nodes[1].core), ROOT)->id;
+    struct apply *apply = node_core_apply(fleet->nodes[1].core);
+    for (int i = 0; i < 32; i++) {
+        if (i == 8) { assert_int_equal(apply_fence(apply, shard)->cutoff.v, 0); }
+        expect_end(insert_through(2, json("{}")), STATUS_OK, "");
+    }
+    assert_int_not_equal(apply_fence(apply, shard)->cutoff.v, 0);
+    create_index("city", "city", "string", true);
+    expect_end(insert_through(2, json("{'city':'x'}")), STATUS_OK, "");
+    assert_true(stored(entry_key(1, "x")).found);
+}
+
 TEST_WITH(test_a_cached_absence_does_not_hide_a_first_index, collection_setup,
           collection_teardown) {
     insert("ann", json("{}"));
