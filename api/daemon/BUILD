@@ -70,6 +70,17 @@ lightcone_cc_library(
     ],
 )
 
+lightcone_cc_library(
+    name = "sizing",
+    srcs = ["sizing.c"],
+    hdrs = ["sizing.h"],
+    deps = [
+        "//api/node:config",
+        "//api/rpc",
+        "//dataplane/base",
+    ],
+)
+
 lightcone_cc_binary(
     name = "lightconed",
     srcs = [
@@ -90,6 +101,7 @@ lightcone_cc_binary(
         ":host_share",
         ":os",
         ":process",
+        ":sizing",
         "//api/diagnostics:retained_log",
         "//api/node:config",
         "//api/node:identity",

@@ -184,7 +184,7 @@ static void options_from(const struct node_config *config, struct daemon_options
                               .stop = (uint32_t)config->admission_stop_percent * 10},
                 .disk_reserve_size = config->disk_reserve_mb << 20,
                 .log_size = config->disk_log_mb << 20,
-                .read_threads = (uint32_t)config->read_threads,
+                .read_offload_min = (uint32_t)config->read_offload_min,
                 .read_waiting_max = (uint32_t)config->read_waiting_max,
                 .calls_max = (uint32_t)config->max_inflight_calls,
                 .shard_bytes_max = config->max_inflight_bytes,
@@ -302,7 +302,7 @@ static bool is_new_node(const struct node_config *config) {
 static enum status claim_share(struct host_share *share, const struct node_config *config,
                                const struct settings *settings, struct err *err) {
     const enum status st = host_share_claim(share, getenv("LIGHTCONE_SHARES"), settings->effective,
-                                            host_share_physical_mb(), err);
+                                            settings->host_mb, err);
     if (st == STATUS_OK || (is_new_node(config) && node_config_states_share(config))) { return st; }
     LOG_WARN("daemon.memory_overcommitted", LOG_STR("why", err->message));
     return STATUS_OK;
@@ -325,11 +325,13 @@ static int run(const struct arguments *arguments, struct node_config *config, bo
     options.open_calls_max = (uint32_t)settings.memory.open_calls_max;
     options.node.log_write_buffer_size = settings.memory.log_write_buffer_size;
     options.node.memory_mb = settings.memory.limit_mb;
-    options.node.read_offload_min = settings_read_offload_min(&settings);
+    options.node.read_threads = settings.threads.readers;
+    options.node.cache_threads = settings.threads.cache_readers;
+    options.node.compaction_threads = settings.threads.compactions;
     options.node.rebuilds_log = arguments->rebuilds_log != 0;
     options.node.alone = arguments->dev;
     options.poller_count =
-        arguments->pollers > 0 ? (uint32_t)arguments->pollers : settings_pollers(&settings);
+        arguments->pollers > 0 ? (uint32_t)arguments->pollers : settings.threads.pollers;
     settings.effective->pollers = options.poller_count;
     options.config = settings.effective;
     options.retained_log = retained_log;
@@ -343,7 +345,7 @@ static int run(const struct arguments *arguments, struct node_config *config, bo
     if (st == STATUS_OK) { st = claim_share(&share, config, &settings, &err); }
     if (st == STATUS_OK) { st = daemon_start(&options, &daemon, &err); }
     if (st != STATUS_OK) { goto out; }
-    settings_log_memory(&settings);
+    settings_log_sizes(&settings);
     daemon_set_slow_ms(daemon, config->log_slow_ms);
     if (arguments->dev && daemon_wait_usable(daemon, DEV_START_MS)) {
         announce(config, daemon, temporary);

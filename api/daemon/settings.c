@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/daemon/settings.h"
 
+#include "api/daemon/host_share.h"
 #include "api/daemon/os.h"
-#include "api/rpc/rpc.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"
 
 #include <sched.h>
 #include <string.h>
 
-enum { CORES_PER_POLLER = 4, OFFLOAD_CORES_MIN = 3 };
 enum { DATA_MEMTABLES = 5, LOG_MEMTABLES = 4 };  // in memory under heavy writes
 
 static void log_suspicious(const char *setting, const char *value, const char *why) {
@@ -22,44 +20,40 @@ static void log_pending(const char *setting) {
     LOG_WARN("config.restart_required", LOG_STR("setting", setting));
 }
 
+static uint64_t allowed_cores(void) {
+    cpu_set_t allowed;
+    // This fails only on a machine with more processors than the set holds.
+    if (sched_getaffinity(0, sizeof(allowed), &allowed) != 0) { return CPU_SETSIZE; }
+    return (uint64_t)CPU_COUNT(&allowed);
+}
+
 void settings_init(struct settings *self, struct node_config_source source,
                    struct node_config *config) {
-    *self = (struct settings){
-        .source = source, .initial = config, .cgroup_limit = cgroup_memory_limit("/proc/self")};
-    self->memory = node_config_fit_memory(config, self->cgroup_limit);
+    *self = (struct settings){.source = source,
+                              .initial = config,
+                              .cgroup_limit = cgroup_memory_limit("/proc/self"),
+                              .host_mb = host_share_physical_mb(),
+                              .cores = sizing_cores(allowed_cores(), cgroup_cpu_limit("/proc/self"),
+                                                    config->nodes_per_host)};
+    self->memory = node_config_fit_memory(config, self->cgroup_limit, self->host_mb);
+    self->threads = sizing_threads(config, self->cores, self->memory.usable_mb);
     node_config_each_suspicious(config, log_suspicious);
     self->effective = mem_alloc(sizeof(*config));
     *self->effective = *config;
     self->effective->memory_mb = self->memory.limit_mb;
+    self->effective->read_threads = self->threads.readers;
 }
 
 void settings_deinit(struct settings *self) {
     mem_free(self->effective);
 }
 
-static uint64_t usable_cores(void) {
-    uint64_t cores = cgroup_cpu_limit("/proc/self");
-    cpu_set_t allowed;
-    // This fails only on a machine with more processors than the set holds.
-    if (sched_getaffinity(0, sizeof(allowed), &allowed) == 0) {
-        cores = min_u64(cores, (uint64_t)CPU_COUNT(&allowed));
-    }
-    return cores;
-}
-
-uint32_t settings_pollers(const struct settings *self) {
-    if (self->initial->pollers != 0) { return (uint32_t)self->initial->pollers; }
-    return (uint32_t)min_u64(max_u64(usable_cores() / CORES_PER_POLLER, 1), RPC_POLLERS_MAX);
-}
-
-uint32_t settings_read_offload_min(const struct settings *self) {
-    const enum node_config_switch wanted = self->initial->read_offload;
-    const bool on =
-        wanted == NODE_CONFIG_AUTO ? usable_cores() >= OFFLOAD_CORES_MIN : wanted == NODE_CONFIG_ON;
-    return on ? (uint32_t)self->initial->read_offload_min : 0;
-}
-
-void settings_log_memory(const struct settings *self) {
+void settings_log_sizes(const struct settings *self) {
+    LOG_INFO("daemon.threads", LOG_U64("cores", self->cores),
+             LOG_U64("pollers", self->effective->pollers),
+             LOG_U64("readers", self->threads.readers),
+             LOG_U64("cache_readers", self->threads.cache_readers),
+             LOG_U64("compactions", self->threads.compactions));
     const struct node_config *config = self->initial;
     const uint64_t limit_mb = self->memory.limit_mb;
     LOG_INFO("daemon.memory", LOG_U64("limit_mb", limit_mb), LOG_U64("cache_mb", config->cache_mb),
@@ -94,7 +88,7 @@ void settings_reload(const struct settings *self, const struct daemon *daemon,
     }
     certificates_look(certificates, true);
     if (is_valid) {
-        (void)node_config_fit_memory(config, self->cgroup_limit);
+        (void)node_config_fit_memory(config, self->cgroup_limit, self->host_mb);
         node_config_each_suspicious(config, log_suspicious);
         node_config_each_pending(self->initial, config, log_pending);
         daemon_set_slow_ms(daemon, config->log_slow_ms);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "api/daemon/daemon.h"
+#include "api/daemon/sizing.h"
 #include "api/node/config.h"
 #include "dataplane/tls/tls_keeper.h"
 
@@ -50,18 +51,18 @@ struct settings {
     const struct node_config *initial;
     struct node_config *effective;  // with command-line overrides and reloaded values
     uint64_t cgroup_limit;
+    uint64_t host_mb;
+    uint64_t cores;
     struct node_config_memory memory;
+    struct sizing_threads threads;
 };
 
-// Fits `config` to the memory limit, and warns about suspicious values.
+// Fits `config` to the machine, and warns about suspicious values.
 void settings_init(struct settings *self, struct node_config_source source,
                    struct node_config *config);
 void settings_deinit(struct settings *self);
-// Returns limits.pollers, or its default for the available cores.
-uint32_t settings_pollers(const struct settings *self);
-// Returns read.offload_min, or 0 if reads are not offloaded.
-uint32_t settings_read_offload_min(const struct settings *self);
-void settings_log_memory(const struct settings *self);
+// Logs the threads and memory in use.
+void settings_log_sizes(const struct settings *self);
 // Rereads the file and the certificates, and reopens the audit log.
 void settings_reload(const struct settings *self, const struct daemon *daemon,
                      struct certificates *certificates);

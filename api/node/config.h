@@ -122,13 +122,16 @@ bool node_config_is_wildcard(const char *address);
 
 // The memory budgets that have no setting of their own.
 struct node_config_memory {
-    uint64_t limit_mb;  // 0 = unlimited
+    uint64_t limit_mb;   // 0 = unlimited
+    uint64_t usable_mb;  // the limit, or without one the host's memory
     uint64_t log_write_buffer_size;
     uint64_t open_calls_max;  // gRPC calls and streams, which take memory even when idle
 };
-// Scales the defaults down to limits.memory_mb, or else to the cgroup's limit in bytes (UINT64_MAX
-// if there is none). Explicit settings keep their values.
-struct node_config_memory node_config_fit_memory(struct node_config *self, uint64_t cgroup_limit);
+// Fits the defaults to limits.memory_mb, or else to the lower of the cgroup's limit in bytes
+// (UINT64_MAX if there is none) and the node's share of the host. Explicit settings keep their
+// values.
+struct node_config_memory node_config_fit_memory(struct node_config *self, uint64_t cgroup_limit,
+                                                 uint64_t host_mb);
 
 // Reports each value that is used literally but was probably meant otherwise, such as `$HOME/data`.
 void node_config_each_suspicious(const struct node_config *self,

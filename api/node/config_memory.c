@@ -11,6 +11,9 @@ enum {
     // This leaves room for commits of the maximum size.
     PROPOSALS_MB_MIN = 32,
     OPEN_CALLS_PER_MB = 10,
+    CACHE_DIVISOR = 4,
+    CACHE_MB_MAX = 1 << 20,   // as for limits.cache_mb
+    UNLIMITED_MB_MIN = 4096,  // holds all shares of a node without a limit
 };
 
 bool config__is_explicit(const struct node_config *self, const uint64_t *field) {
@@ -25,18 +28,29 @@ static void set_default(struct node_config *self, uint64_t *field, uint64_t valu
     if (!config__is_explicit(self, field)) { *field = value; }
 }
 
-struct node_config_memory node_config_fit_memory(struct node_config *self, uint64_t cgroup_limit) {
-    uint64_t limit_mb = self->memory_mb;
-    if (limit_mb == 0 && cgroup_limit != UINT64_MAX) { limit_mb = max_u64(cgroup_limit / MIB, 1); }
-    const uint64_t mb = limit_mb == 0
-                            ? MEMORY_SCALE_MB_MAX
-                            : min_u64(max_u64(limit_mb, MEMORY_SCALE_MB_MIN), MEMORY_SCALE_MB_MAX);
-    set_default(self, &self->cache_mb, memory_share(MEMORY_BLOCK_CACHE, mb) / MIB);
+// The other shares hold what passes through one shard loop, so only the cache gains from more
+// memory. The rest is left to the page cache, which holds the same blocks compressed.
+static uint64_t cache_mb(uint64_t usable_mb) {
+    const uint64_t extra_mb = max_u64(usable_mb, MEMORY_SCALE_MB_MAX) - MEMORY_SCALE_MB_MAX;
+    return min_u64(memory_share(MEMORY_BLOCK_CACHE, usable_mb) / MIB + extra_mb / CACHE_DIVISOR,
+                   CACHE_MB_MAX);
+}
+
+struct node_config_memory node_config_fit_memory(struct node_config *self, uint64_t cgroup_limit,
+                                                 uint64_t host_mb) {
+    const uint64_t share_mb = min_u64(host_mb / self->nodes_per_host, cgroup_limit / MIB);
+    const uint64_t usable_mb = self->memory_mb != 0 ? self->memory_mb : max_u64(share_mb, 1);
+    // Nobody has promised a large host to this node, so it must not admit commits of that scale.
+    const bool is_limited = self->memory_mb != 0 || cgroup_limit != UINT64_MAX ||
+                            self->nodes_per_host > 1 || host_mb < UNLIMITED_MB_MIN;
+    const uint64_t mb = min_u64(max_u64(usable_mb, MEMORY_SCALE_MB_MIN), MEMORY_SCALE_MB_MAX);
+    set_default(self, &self->cache_mb, cache_mb(usable_mb));
     set_default(self, &self->write_buffer_mb,
                 memory_share(MEMORY_MEMTABLES, mb) * 4 / MEMTABLE_QUARTERS / MIB);
     set_default(self, &self->max_inflight_bytes, max_u64(mb / 32, PROPOSALS_MB_MIN) * MIB);
     return (struct node_config_memory){
-        .limit_mb = limit_mb,
+        .limit_mb = is_limited ? usable_mb : 0,
+        .usable_mb = usable_mb,
         .log_write_buffer_size = memory_share(MEMORY_LOG_INDEX, mb),
         .open_calls_max = config__is_explicit(self, &self->max_inflight_calls)
                               ? self->max_inflight_calls

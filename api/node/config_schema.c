@@ -110,24 +110,26 @@ const struct config__setting CONFIG__SETTINGS[] = {
     {NUMBER("limits.max_inflight_bytes", max_inflight_bytes, 16 * MIB, UINT64_C(16) << 30),
      .help = "Maximum size of in-flight Raft proposals per shard."},
     {NUMBER("limits.memory_mb", memory_mb, 0, 1 << 30),
-     .help = "Memory available to the node; 0 means the cgroup's limit. Below 2GiB, the [memory "
-             "defaults](../how-to/hardware.md#memory-limits) shrink. This is not a hard cap."},
+     .help = "Memory available to the node; 0 means its share of the machine, or the cgroup's "
+             "limit if that is lower. The [memory defaults](../how-to/hardware.md#memory-limits) "
+             "follow it. This is not a hard cap."},
     {NUMBER("limits.pollers", pollers, 0, 8),
-     .help = "Threads that serve gRPC; 0 means one per four cores that CPU affinity and the cgroup "
-             "allow, from 1 to 8. `--pollers` overrides it."},
+     .help = "Threads that serve gRPC; 0 means one per four [usable "
+             "cores](../how-to/hardware.md#threads), from 1 to 8. `--pollers` overrides it."},
     {NUMBER("limits.cache_mb", cache_mb, 8, 1 << 20),
-     .help = "Block cache size of the data store."},
+     .help = "Block cache size of the data store. The default applies to 2GiB of memory, and grows "
+             "by a quarter of any memory above that."},
     {NUMBER("limits.write_buffer_mb", write_buffer_mb, 1, 4096),
      .help = "Size of one memtable of the data store. A node holds about five when flushes fall "
              "behind."},
-    {NUMBER("read.threads", read_threads, 1, 256),
-     .help = "Threads for reads that miss the cache. At a lower priority, snapshots and watches "
-             "get as many, and long scans half."},
+    {NUMBER("read.threads", read_threads, 0, 256),
+     .help = "Threads for reads that miss the cache; 0 means one per usable core, from 4 to 32. At "
+             "a lower priority, snapshots and watches get as many, and long scans half."},
     {NUMBER("read.waiting_max", read_waiting_max, 1, 1000000),
      .help = "Queue capacity of each pool of read threads. Further reads fail with `OVERLOADED`."},
     {SETTING(CONFIG__SWITCH, "read.offload", read_offload, 0, NODE_CONFIG_OFF),
-     .help = "Runs batches of cached point reads on two extra threads instead of the event loop. "
-             "`auto` enables this if CPU affinity and the cgroup allow more than two cores."},
+     .help = "Runs batches of cached point reads on extra threads instead of the event loop. "
+             "`auto` enables this with more than two usable cores."},
     {NUMBER("read.offload_min", read_offload_min, 1, 128),
      .help = "Number of point reads in one iteration of the event loop at which "
              "`read.offload` takes effect."},
@@ -191,7 +193,6 @@ void node_config_defaults(struct node_config *self) {
                                  .max_inflight_bytes = 64 * MIB,
                                  .cache_mb = 256,
                                  .write_buffer_mb = 64,
-                                 .read_threads = 4,
                                  .read_waiting_max = 4096,
                                  .read_offload_min = 16,
                                  .support_duration_ms = 700,

@@ -311,7 +311,7 @@ enum status node__start_core(struct node *self, struct err *err) {
         LOG_WARN("node.clock.behind", LOG_U64("mark_us", hlc_wall_us(self->mark.mark)));
     }
     config.jobs = pool_jobs(self->reads.pool);
-    config.read_offload_min = self->options.read_offload_min;
+    config.read_offload_min = self->options.cache_threads > 0 ? self->options.read_offload_min : 0;
     config.data = self->data_engine;
     config.log = self->log;
     config.log_engine = self->log_engine;
@@ -390,6 +390,7 @@ static enum status open_data(struct node *self, struct err *err) {
         .create_if_missing = !is_founded(self),
         .cache_size = self->options.cache_size != 0 ? self->options.cache_size : NODE_DEFAULT_CACHE,
         .write_buffer_size = buffer_size(self->options.write_buffer_size),
+        .compactions_max = self->options.compaction_threads,
         .ballast = self->space.data,
     };
     return node__data_open(self, &options, err);

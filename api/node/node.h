@@ -43,6 +43,8 @@ struct node_options {
     uint64_t clock_doubt_us;
     uint32_t calls_max;
     uint32_t read_threads;
+    uint32_t cache_threads;  // 0 = cached reads stay on the loop
+    uint32_t compaction_threads;
     uint32_t read_waiting_max;
     bool rebuilds_log;                      // see node_recovery.h
     uint32_t read_offload_min;              // see participant_config

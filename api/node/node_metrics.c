@@ -191,7 +191,8 @@ static void set_memory(const struct node *node) {
     set(METRIC_memory_used_bytes, memory_owner_name(MEMORY_LOG_INDEX), log.memtable_size);
     for (enum memory_owner owner = 0; owner < MEMORY_OWNER_COUNT; owner++) {
         set(METRIC_memory_budget_bytes, memory_owner_name(owner),
-            memory_share(owner, node->options.memory_mb));
+            owner == MEMORY_BLOCK_CACHE ? node->options.cache_size
+                                        : memory_share(owner, node->options.memory_mb));
     }
 }
 

@@ -4,8 +4,6 @@
 #include "dataplane/obs/metrics.h"
 
 enum { DEFAULT_THREADS = 4, DEFAULT_WAITING_MAX = 4096 };
-// A lookup costs about as much as the rest of a get, so one loop cannot keep more threads busy.
-enum { CACHE_THREADS = 2 };
 // For the miss cache's eight lookups and three scans, four log reads, four prefetches for watches
 // and at least one deferred entry.
 enum { URGENT_THREADS = 20 };
@@ -29,7 +27,7 @@ enum status node__reads_open(struct node *self, struct err *err) {
         .threads = {[JOB_SHORT] = threads,
                     [JOB_CHUNK] = threads,
                     [JOB_LONG] = (threads + 1) / 2,
-                    [JOB_CACHED] = options->read_offload_min != 0 ? CACHE_THREADS : 0,
+                    [JOB_CACHED] = options->cache_threads,
                     [JOB_URGENT] = URGENT_THREADS},
         .waiting_max =
             options->read_waiting_max != 0 ? options->read_waiting_max : DEFAULT_WAITING_MAX,

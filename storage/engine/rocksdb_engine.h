@@ -23,6 +23,7 @@ struct rocksdb_engine_options {
     bool create_if_missing;      // the directory too
     uint64_t cache_size;         // block cache bytes; 0 = 8 MiB
     uint64_t write_buffer_size;  // bytes of one memtable; 0 = 64 MiB
+    uint32_t compactions_max;    // of `data` that run at once; at least 2 do
     bool manual_compaction;      // for tests: RocksDB starts no compaction by itself
     // Optional, and borrowed until the store is closed. On a full disk, flushes then use its space
     // and wait for more, instead of failing.

@@ -51,13 +51,11 @@ enum {
     METADATA_BLOCK_SIZE = 14 << 10,  // jemalloc pads a larger block by a page, beyond the budget
     BLOOM_BITS_PER_KEY = 10,         // one false positive in a hundred
     MEMTABLE_BLOOM_PERCENT = 5,
-    // Of one store. RocksDB gives one of three to flushes. The threads are shared by all stores of
-    // the process, and grow by themselves only to what one store wants. Keep to one flush at a
-    // time: when one of several fails, RocksDB 7.8 deletes the files of the others (its PR 11865).
-    LOG_JOBS = 2,
-    DATA_JOBS = 3,      // a long compaction (rocksdb_ranges.c) leaves room for the next of level 0
+    // The threads are shared by all stores of the process, and grow by themselves only to what one
+    // store wants.
+    LOG_COMPACTIONS = 1,
+    DATA_COMPACTIONS_MIN = 2,  // a long one (rocksdb_ranges.c) leaves room for the next of level 0
     FLUSH_THREADS = 4,  // they also remove the files that a cursor has kept, which takes seconds
-    COMPACTION_THREADS = 3,
     // Files in level 0 of a log at which its writer is stopped. They cost readers, of which a log
     // has hardly any; a writer that waits looks like a dying disk.
     LOG_FILES_STOP = 200,
@@ -168,32 +166,49 @@ static rocksdb_block_based_table_options_t *table_options(const struct rocksdb_e
     return table;
 }
 
-static void *start_flush_threads(void *env) {
+struct threads {
+    rocksdb_env_t *env;
+    int compactions;
+};
+
+static void *start_flush_threads(void *arg) {
+    const struct threads *threads = arg;
     thread_stands_back(THREAD_A_HALF);
-    rocksdb_env_set_high_priority_background_threads(env, FLUSH_THREADS);
+    rocksdb_env_set_high_priority_background_threads(threads->env, FLUSH_THREADS);
     return NULL;
 }
 
-// One thread for the compactions of all stores would let one of `data` (up to 1.6 GiB) hold up
-// those of `log`, until its writer stands still.
-static void *start_compaction_threads(void *env) {
+static void *start_compaction_threads(void *arg) {
+    const struct threads *threads = arg;
     thread_stands_back(THREAD_A_QUARTER);
-    rocksdb_env_set_background_threads(env, COMPACTION_THREADS);
+    rocksdb_env_set_background_threads(threads->env, threads->compactions);
     return NULL;
 }
 
-static void run_apart(void *(*run)(void *env), rocksdb_env_t *env) {
+static void run_apart(void *(*run)(void *arg), struct threads *threads) {
     pthread_t thread;
-    if (pthread_create(&thread, NULL, run, env) != 0) { FATAL("cannot start a thread"); }
+    if (pthread_create(&thread, NULL, run, threads) != 0) { FATAL("cannot start a thread"); }
     (void)pthread_join(thread, NULL);
 }
 
+static int data_compactions(const struct rocksdb_engine_options *options) {
+    return (int)max_u64(options->compactions_max, DATA_COMPACTIONS_MIN);
+}
+
 // RocksDB's threads are scheduled like the thread that starts them: requests interrupt them.
-static void set_threads(void) {
-    rocksdb_env_t *env = rocksdb_create_default_env();
-    run_apart(start_flush_threads, env);
-    run_apart(start_compaction_threads, env);
-    rocksdb_env_destroy(env);  // the wrapper alone
+// `log` gets a thread beside those of `data`, whose compactions (up to 1.6 GiB) would otherwise
+// hold up its own until its writer stands still.
+static void add_threads(const struct rocksdb_engine_options *options) {
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    struct threads threads = {rocksdb_create_default_env(),
+                              data_compactions(options) + LOG_COMPACTIONS};
+    (void)pthread_mutex_lock(&mutex);
+    if (rocksdb_env_get_background_threads(threads.env) < threads.compactions) {
+        run_apart(start_flush_threads, &threads);
+        run_apart(start_compaction_threads, &threads);
+    }
+    (void)pthread_mutex_unlock(&mutex);
+    rocksdb_env_destroy(threads.env);  // the wrapper alone
 }
 
 static void set_log_options(rocksdb_options_t *options) {
@@ -239,8 +254,8 @@ static void set_common_options(const struct rocksdb_engine *self, rocksdb_option
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
     rocksdb_options_set_write_buffer_size(options, self->write_buffer_size);
     rocksdb_options_set_max_write_buffer_number(options, ROCKSDB_WRITE_BUFFERS_MAX);
-    rocksdb_options_set_max_background_jobs(options,
-                                            self->use == ROCKSDB_ENGINE_LOG ? LOG_JOBS : DATA_JOBS);
+    // When one of several flushes fails, RocksDB 7.8 deletes the files of the others (its PR 11865).
+    rocksdb_options_set_max_background_flushes(options, 1);
     rocksdb_options_set_bytes_per_sync(options, 1 << 20);
     rocksdb_options_set_info_log_level(options, INFO_LOG_LEVEL_WARN);
     rocksdb_options_set_keep_log_file_num(options, INFO_LOG_FILES);
@@ -438,8 +453,6 @@ static enum status try_open(struct rocksdb_engine *self, struct err *err) {
 
 static enum status open_db(struct rocksdb_engine *self, bool create_if_missing, struct err *err) {
     rocksdb_options_set_create_if_missing(self->options, create_if_missing);
-    static pthread_once_t threads = PTHREAD_ONCE_INIT;
-    (void)pthread_once(&threads, set_threads);
     enum status st = try_open(self, err);
     // A newer RocksDB may have crashed here.
     const enum status rewrite =
@@ -480,6 +493,10 @@ enum status rocksdb_engine_open(const struct rocksdb_engine_options *options,
     st = make_options(self, err);
     if (st != STATUS_OK) { goto out; }
     rocksdb_options_set_disable_auto_compactions(self->options, options->manual_compaction);
+    rocksdb_options_set_max_background_compactions(self->options, self->use == ROCKSDB_ENGINE_LOG
+                                                                      ? LOG_COMPACTIONS
+                                                                      : data_compactions(options));
+    add_threads(options);
     st = open_db(self, options->create_if_missing, err);
     if (st != STATUS_OK) { goto out; }
     st = ensure_format(self, err);

@@ -24,3 +24,9 @@ lightcone_cc_test(
         "//tests/unit/storage/engine:scratch_dir",
     ],
 )
+
+lightcone_cc_test(
+    name = "sizing_test",
+    srcs = ["sizing_test.c"],
+    deps = ["//api/daemon:sizing"],
+)

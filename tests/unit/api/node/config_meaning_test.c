@@ -103,25 +103,51 @@ TEST(test_config_changes_of_every_type_are_pending) {
     compare(BASE "tls.dir: /a", BASE "tls.dir: /b\njoin: [a:1]\nlog: {level: warn, slow_ms: 1}");
 }
 
+enum { HOST_MB = 65536 };
+
 TEST(test_config_memory_defaults_follow_the_limit) {
     const struct node_config defaults = parsed(BASE);
     struct node_config config = defaults;
-    assert_int_equal(node_config_fit_memory(&config, UINT64_MAX).limit_mb, 0);
+    assert_int_equal(node_config_fit_memory(&config, UINT64_C(2) << 30, HOST_MB).open_calls_max,
+                     16384);
     node_config_each_pending(&defaults, &config, reported);
-    assert_int_equal(node_config_fit_memory(&config, UINT64_C(64) << 30).open_calls_max, 16384);
-    node_config_each_pending(&defaults, &config, reported);
-    assert_int_equal(node_config_fit_memory(&config, 512 << 20).log_write_buffer_size, 16 << 20);
+    assert_int_equal(node_config_fit_memory(&config, 512 << 20, HOST_MB).log_write_buffer_size,
+                     16 << 20);
     assert_int_equal(config.cache_mb, 64);
     assert_int_equal(config.write_buffer_mb, 16);
     assert_int_equal(config.max_inflight_bytes, 32 << 20);
-    assert_int_equal(node_config_fit_memory(&config, 0).open_calls_max, 1280);
+    assert_int_equal(node_config_fit_memory(&config, 0, HOST_MB).open_calls_max, 1280);
     assert_int_equal(node_config_check(&config, NULL), STATUS_OK);
+}
+
+TEST(test_config_only_the_cache_grows_with_a_large_host) {
+    const struct node_config defaults = parsed(BASE);
+    struct node_config config = defaults;
+    const struct node_config_memory memory = node_config_fit_memory(&config, UINT64_MAX, HOST_MB);
+    assert_int_equal(memory.limit_mb, 0);
+    assert_int_equal(memory.usable_mb, HOST_MB);
+    assert_int_equal(config.cache_mb, 16128);
+    config.cache_mb = defaults.cache_mb;
+    node_config_each_pending(&defaults, &config, reported);
+    (void)node_config_fit_memory(&config, UINT64_MAX, 1 << 30);
+    assert_int_equal(config.cache_mb, 1 << 20);
+}
+
+TEST(test_config_a_small_or_shared_host_is_a_memory_limit) {
+    struct node_config config = parsed(BASE);
+    assert_int_equal(node_config_fit_memory(&config, UINT64_MAX, 1024).limit_mb, 1024);
+    assert_int_equal(config.cache_mb, 128);
+    config.nodes_per_host = 4;
+    assert_int_equal(node_config_fit_memory(&config, UINT64_MAX, HOST_MB).limit_mb, 16384);
+    assert_int_equal(config.cache_mb, 3840);
+    assert_int_equal(node_config_fit_memory(&config, UINT64_C(32) << 30, HOST_MB).limit_mb, 16384);
+    assert_int_equal(node_config_fit_memory(&config, UINT64_C(3) << 30, HOST_MB).limit_mb, 3072);
 }
 
 TEST(test_config_explicit_memory_settings_win) {
     struct node_config config =
         parsed(BASE "limits: {memory_mb: 1GiB, cache_mb: 256, write_buffer_mb: ~}");
-    assert_int_equal(node_config_fit_memory(&config, 512 << 20).limit_mb, 1024);
+    assert_int_equal(node_config_fit_memory(&config, 512 << 20, HOST_MB).limit_mb, 1024);
     assert_int_equal(config.cache_mb, 256);
     assert_int_equal(config.write_buffer_mb, 32);
 }

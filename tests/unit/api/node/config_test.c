@@ -284,7 +284,7 @@ static const struct {
     {"limits", "max_inflight_bytes", 16 << 20, UINT64_C(16) << 30},
     {"limits", "cache_mb", 8, 1 << 20},
     {"limits", "write_buffer_mb", 1, 4096},
-    {"read", "threads", 1, 256},
+    {"read", "threads", 0, 256},
     {"read", "offload_min", 1, 128},
     {"read", "waiting_max", 1, 1000000},
     {"", "support_duration_ms", 50, 60000},
