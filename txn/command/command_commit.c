@@ -487,10 +487,39 @@ static struct command_meta get_meta(struct codec_reader *r) {
     return meta;
 }
 
+// A node walks each commit about a dozen times, and most mutations are puts and deletes of a short
+// key, without an expiry or metadata. Returns false and takes nothing for any other bytes.
+static bool next_plain_mutation(struct command_commit_reader *self, struct command_mutation *out) {
+    enum { HEAD_SIZE = 2 };  // the kind, and a key size of one byte
+    struct codec_reader r = self->reader;
+    if (r.end - r.at < HEAD_SIZE) { return false; }
+    const uint8_t kind = r.at[0];
+    const struct slice key = slice_make(r.at + HEAD_SIZE, r.at[1]);
+    if ((kind != COMMAND_PUT && kind != COMMAND_DELETE) || key.size >> VARINT_BITS != 0 ||
+        key.size > (size_t)(r.end - key.data) || command_key_check(key, NULL) != STATUS_OK ||
+        shard_key_has_record(key)) {
+        return false;
+    }
+    r.at = key.data + key.size;
+    const struct slice value =
+        kind == COMMAND_PUT ? codec_get_slice(&r, command_value_size_max(key)) : SLICE_EMPTY;
+    const bool ends_here = self->mutations_left == 1
+                               ? r.at == r.end
+                               : r.at < r.end && *r.at < COMMAND_MUTATION_KIND_COUNT;
+    if (r.status != STATUS_OK || !ends_here) { return false; }
+    self->reader.at = r.at;
+    self->mutations_left--;
+    *out = (struct command_mutation){
+        .kind = (enum command_mutation_kind)kind, .key = key, .value = value};
+    ASSERT_SLOW(command_mutation_check(out, NULL) == STATUS_OK);
+    return true;
+}
+
 enum status command_commit_next_mutation(struct command_commit_reader *self,
                                          struct command_mutation *out) {
     ASSERT(self->reads_left == 0 && self->conditions_left == 0 && self->mutations_left > 0);
     ASSERT(self->reader.status == STATUS_OK);
+    if (next_plain_mutation(self, out)) { return STATUS_OK; }
     struct codec_reader *r = &self->reader;
     struct command_mutation mutation = {0};
     mutation.kind =

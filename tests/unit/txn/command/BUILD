@@ -20,6 +20,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
     "command_id_test",
     "command_merge_test",
     "command_origin_test",
+    "command_plain_test",
     "command_read_test",
     "command_spans_test",
     "command_trace_test",
