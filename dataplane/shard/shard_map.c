@@ -14,6 +14,7 @@
 #include "dataplane/base/tables.h"
 #include "dataplane/shard/shard_recovery.h"
 
+#include <stdatomic.h>
 #include <string.h>
 
 enum { RANGES_CAPACITY_MIN = 16, DESCRIPTOR_ENCODED_SIZE_MIN = 9 };
@@ -29,10 +30,15 @@ struct shard_map {
     size_t range_count;
     size_t range_capacity;
     uint64_t version;
+    // Where the latest lookups ended, of a keyspace's start and of any other key. A request repeats
+    // both several times. They are checked before use, so changes to the map ignore them.
+    atomic_size_t *recent;  // relaxed; atomic so that lookups stay safe under a shared lock
 };
 
 struct shard_map *shard_map_create(void) {
-    return (struct shard_map *)mem_alloc(sizeof(struct shard_map));
+    struct shard_map *self = mem_alloc(sizeof(*self));
+    self->recent = mem_alloc_array(2, sizeof(*self->recent));
+    return self;
 }
 
 static void entry_destroy(struct shard_map_entry *entry) {
@@ -48,6 +54,7 @@ void shard_map_destroy(struct shard_map *self) {
         entry_destroy(entry);
     }
     mem_free(self->ranges);
+    mem_free(self->recent);
     mem_free(self);
 }
 
@@ -73,13 +80,15 @@ static size_t starts_up_to(const struct shard_map *self, struct slice key) {
     return at;
 }
 
+static bool range_contains(const struct shard_map *self, size_t index, struct slice key) {
+    return index < self->range_count &&
+           shard_descriptor_contains(&self->ranges[index]->descriptor, key);
+}
+
 // Index of the first range whose end lies beyond the key; range_count when there is none.
 static size_t first_beyond(const struct shard_map *self, struct slice key) {
     const size_t after = starts_up_to(self, key);
-    if (after > 0 && shard_descriptor_contains(&self->ranges[after - 1]->descriptor, key)) {
-        return after - 1;
-    }
-    return after;
+    return after > 0 && range_contains(self, after - 1, key) ? after - 1 : after;
 }
 
 const struct shard_descriptor *shard_map_at_or_after(const struct shard_map *self,
@@ -96,8 +105,15 @@ const struct shard_descriptor *shard_map_before(const struct shard_map *self, st
 }
 
 const struct shard_descriptor *shard_map_find(const struct shard_map *self, struct slice key) {
-    const struct shard_descriptor *at = shard_map_at_or_after(self, key);
-    return at != NULL && shard_descriptor_contains(at, key) ? at : NULL;
+    atomic_size_t *recent = &self->recent[key.size > SHARD_KEYSPACE_PREFIX_SIZE];
+    size_t index = atomic_load_explicit(recent, memory_order_relaxed);
+    if (!range_contains(self, index, key)) {
+        const size_t after = starts_up_to(self, key);
+        if (after == 0 || !range_contains(self, after - 1, key)) { return NULL; }
+        index = after - 1;
+        atomic_store_explicit(recent, index, memory_order_relaxed);
+    }
+    return &self->ranges[index]->descriptor;
 }
 
 const struct shard_descriptor *shard_map_by_id(const struct shard_map *self, struct shard_id id) {
