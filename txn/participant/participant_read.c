@@ -45,6 +45,7 @@ static struct participant_exec *exec_of_read(struct replica_read *read) {
 static bool refuses_clock(struct participant_exec *self, struct hlc_ts ts, const char *detail,
                           struct command_response *out) {
     struct participant *participant = self->participant;
+    if (!hlc_before(participant->config.hlc->last, ts)) { return false; }  // spares a clock read
     const enum status st = hlc_observe(participant->config.hlc, ts, participant__wall(participant));
     if (st == STATUS_OK) { return false; }
     participant__refuse(out, st, detail);

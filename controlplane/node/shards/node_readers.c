@@ -49,9 +49,12 @@ bool node_readers_is_partitioned(const struct node_readers *self, struct shard_i
     uint32_t voters = 0;
     uint32_t heard = 0;
     for (uint32_t i = 0; known != NULL && i < known->replica_count; i++) {
-        if (known->replicas[i].role != SHARD_VOTER) { continue; }
-        voters++;
-        heard += node_health_hears(self->config.core, known->replicas[i].node);
+        voters += known->replicas[i].role == SHARD_VOTER;
+    }
+    // Most calls to a strict keyspace ask, and each voter costs a clock read.
+    for (uint32_t i = 0; voters > 0 && heard <= voters / 2 && i < known->replica_count; i++) {
+        heard += known->replicas[i].role == SHARD_VOTER &&
+                 node_health_hears(self->config.core, known->replicas[i].node);
     }
     return voters > 0 && heard <= voters / 2;
 }
