@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Rebalancing lowers two sums of squares over the nodes, and worsens no term of the score. The first
-// sum is of their rates, and the second of their sizes and counts.
+// Rebalancing lowers two sums of squares over the nodes, and worsens no term of the score. The
+// first sum is of their rates, and the second of their sizes and counts.
 //
 // A move by load lowers the first sum by a margin, and relieves only hot nodes. A move by size and
 // count lowers the second, and makes no node hot. A leader transfer raises neither. So nothing goes
@@ -161,8 +161,8 @@ static uint64_t takers_of(const struct operations_view *view, const struct candi
     return takers & ~(shard->voters | shard->learners);
 }
 
-// A voter that enters or leaves a read region would add or remove a learner too, which the gain does
-// not include.
+// A voter that enters or leaves a read region would add or remove a learner too, which the gain
+// does not include.
 static bool keeps_placement(struct operations_view *view, const struct candidate *shard,
                             uint32_t from, uint32_t to) {
     if ((shard->voters & operations__bit(from)) == 0) { return true; }
@@ -221,8 +221,11 @@ static bool may_start(const struct search *self, const struct candidate *shard) 
         return false;
     }
     // The half of a hot shard may turn out to need another split.
-    const bool is_measured = known->report.epoch == shard->shard->epoch &&
-                             operations->now_ns - known->measured_ns >= MEASURED_NS;
+    const int64_t age_ns = operations->now_ns - known->measured_ns;
+    const bool is_measured =
+        known->report.epoch == shard->shard->epoch &&
+        (age_ns >= MEASURED_NS ||
+         age_ns >= operations__setting_ns(operations, CATALOG_KEY_RANGES_BUSY_MS));
     if (self->cause == OPERATIONS_CAUSE_LOAD || (known->hot_ns != 0 && !is_measured)) {
         return is_measured;
     }

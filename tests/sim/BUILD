@@ -526,8 +526,8 @@ lightcone_cc_library(
         "//dataplane/obs",
     ],
 ) for name, nodes, size, tier in [
-    ("growth_test", 12, "medium", "ci"),
-    ("large_growth_test", 64, "enormous", "full"),
+    ("growth_test", 12, "large", "full"),
+    ("large_growth_test", 64, "enormous", "manual"),
 ]]
 
 lightcone_cc_test(

@@ -19,7 +19,7 @@ _Static_assert(sizeof(fault_names) / sizeof(fault_names[0]) ==
 static const char *const milestone_names[] = {
     "store_rebuild",   "size_split", "auto_merge", "partial_read", "read_replica",
     "read_age",        "restore",    "swap",       "swap_undone",  "backup_log",
-    "scheduled_flush", "dead_span",  "strict",     "backfill"};
+    "scheduled_flush", "dead_span",  "strict",     "backfill",     "load_move"};
 _Static_assert(sizeof(milestone_names) / sizeof(milestone_names[0]) == SIM_MILESTONE_COUNT,
                "names");
 

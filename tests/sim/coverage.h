@@ -64,6 +64,7 @@ enum sim_milestone {
     SIM_MILESTONE_DEAD_SPAN,  // a walk skipped one
     SIM_MILESTONE_STRICT,     // a call had its real-time order checked
     SIM_MILESTONE_BACKFILL,   // it indexed a document
+    SIM_MILESTONE_LOAD_MOVE,
     SIM_MILESTONE_COUNT
 };
 

@@ -148,6 +148,19 @@ static void draw_load_splits(struct sim_plan *self) {
     self->fault_every_ns = 4000 * MS;
 }
 
+// A move by load needs a node without the replica, and some seconds in which all voters are alive.
+static void draw_load_moves(struct sim_plan *self) {
+    if (self->request_cost_ns == 0 || has_all_features(self) || !chance(self, "load moves", 25)) {
+        return;
+    }
+    self->node_count = SIM_NODES_MAX;
+    self->replicas = 3;
+    self->think_ns_max = 10 * MS;
+    self->request_cost_ns = MS;
+    self->fault_ns = 12000 * MS;
+    self->fault_every_ns = 2000 * MS;
+}
+
 // The more kinds of faults a run has, the shorter each is: otherwise no quorum would ever form.
 static void draw_fault_kinds(struct sim_plan *self) {
     const uint64_t percent = between(self, "fault density", 5, 70);
@@ -287,6 +300,7 @@ void sim_plan_mix(struct sim_plan *self) {
     draw_workloads(self);
     draw_services(self);
     draw_faults(self);
+    draw_load_moves(self);
     draw_load_splits(self);
     draw_homes(self);
     draw_resharding(self);

@@ -8,6 +8,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/mark.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/lasting.h"
 #include "tests/sim/world.h"
@@ -41,10 +42,11 @@ static bool wants_load_settings(const struct sim_world *world, const struct cata
 }
 
 static void write_load_settings(const struct sim_plan *plan, struct codec_writer *w) {
-    const struct catalog_set command = {3,
+    const struct catalog_set command = {4,
                                         {{CATALOG_KEY_SPLITS, plan->halves},
                                          {CATALOG_KEY_RANGES_BUSY_PERCENT, 1},
-                                         {CATALOG_KEY_RANGES_BUSY_MS, 1000}}};
+                                         {CATALOG_KEY_RANGES_BUSY_MS, 1000},
+                                         {CATALOG_KEY_PLACEMENT_BAND_PERCENT, 1}}};
     catalog_set_encode(w, &command);
 }
 
@@ -129,6 +131,7 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
     const struct catalog *catalog = sim_newest_catalog(world);
     if (catalog == NULL) { return; }
     note_driver(world, catalog);
+    world->seen.milestones[SIM_MILESTONE_LOAD_MOVE] = mark_count("operations.move_by_load") > 0;
     charge_requests(world);
     struct sim_node *gateway = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
     const struct sim_node *node = &world->nodes[prng_below(&self->prng, world->plan.node_count)];

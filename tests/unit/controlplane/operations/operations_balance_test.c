@@ -270,6 +270,37 @@ TEST(test_balance_sends_one_copy_per_busy_leader_and_lets_repairs_pass) {
     }
 }
 
+// Returns how many nodes lead the shards, once they commit with each other and nodes have joined.
+static int leaders_of_group(uint32_t shards) {
+    start("aaa", shards);
+    load_all(9000 / shards, READS);
+    for (uint32_t id = FIRST; id < FIRST + shards; id++) {
+        world->shards[id].prepare_percent = 50;
+        world->shards[id].partner = id == FIRST ? FIRST + 1 : FIRST;
+    }
+    world->nodes[1].other_percent = world->nodes[2].other_percent = 30;
+    world->nodes[3].other_percent = 30;
+    (void)run(2 * MINUTE);
+    assert_int_equal(world_leads(world, world->shards[FIRST].leader), shards);
+    world_join(world, "aaaaaaaaa");
+    (void)run(10 * MINUTE);
+    uint32_t nodes = 0;
+    for (uint32_t id = FIRST; id < FIRST + shards; id++) {
+        nodes |= 1U << world->shards[id].leader;
+    }
+    return __builtin_popcount(nodes);
+}
+
+TEST(test_balance_keeps_a_small_group_of_transactions_together) {
+    assert_int_equal(leaders_of_group(2), 1);
+    expect_to_settle();
+}
+
+TEST(test_balance_spreads_a_large_group_of_transactions) {
+    assert_in_range(leaders_of_group(24), 10, 12);
+    expect_to_settle();
+}
+
 // --- Splits
 
 TEST(test_balance_waits_for_a_split_but_not_forever) {
