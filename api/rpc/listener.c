@@ -6,9 +6,12 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/transport/transport_address.h"
 
+#include <errno.h>
 #include <netdb.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 static void bind_socket(struct rpc_listener *self, const struct addrinfo *to, uint16_t port) {
     char host[NI_MAXHOST];
@@ -23,20 +26,39 @@ static void bind_socket(struct rpc_listener *self, const struct addrinfo *to, ui
     if (bound > 0) { self->port = (uint16_t)bound; }
 }
 
+// gRPC does not say why it cannot listen, so this tries the same.
+static const char *why_not_bound(const struct addrinfo *to, uint16_t port) {
+    union {
+        struct sockaddr_in6 v6;
+        struct sockaddr_in v4;
+        struct sockaddr any;
+    } address = {0};
+    memcpy(&address, to->ai_addr, to->ai_addrlen);
+    *(to->ai_family == AF_INET6 ? &address.v6.sin6_port : &address.v4.sin_port) = htons(port);
+    const int fd = socket(to->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) { return strerrordesc_np(errno); }
+    const char *why =
+        bind(fd, &address.any, to->ai_addrlen) != 0 ? strerrordesc_np(errno) : "gRPC has refused";
+    (void)close(fd);
+    return why;
+}
+
 // Newer versions of gRPC would bypass the system's resolver. As in gRPC, one success is enough.
 static enum status bind_port(struct rpc_listener *self, const char *text, struct err *err) {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct transport_address address;
     struct addrinfo *all = NULL;
+    const char *why = "the name does not resolve";
     if (transport_address_parse(text, &address) == STATUS_OK &&
         getaddrinfo(address.host, NULL, &hints, &all) == 0) {
         for (const struct addrinfo *it = all; it != NULL; it = it->ai_next) {
             bind_socket(self, it, self->port != 0 ? self->port : address.port);
         }
+        if (all != NULL && self->port == 0) { why = why_not_bound(all, address.port); }
         freeaddrinfo(all);
     }
     if (self->port == 0) {
-        return err_set(err, STATUS_UNAVAILABLE, "cannot listen on %s for clients", text);
+        return err_set(err, STATUS_UNAVAILABLE, "cannot listen on %s for clients: %s", text, why);
     }
     rpc_mark_client_port(self->port);
     return STATUS_OK;

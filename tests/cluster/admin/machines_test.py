@@ -79,7 +79,7 @@ class InstanceTest(unittest.TestCase):
         self.assertRegex(self.refusal(*own_port("peer"), *own_port("rpc"), *own_port("http")), "data1.* in use")
         for name, address in ("peer", self.first.peer), ("rpc", self.first.rpc), ("http", self.first.http):
             free = [word for it in {"peer", "rpc", "http"} - {name} for word in own_port(it)]
-            self.assertRegex(self.refusal(*other, *free), f"lightconed: .*{address}.*(in use|another process)")
+            self.assertRegex(self.refusal(*other, *free), f"lightconed: .*{address}.*already in use")
         host_mb = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE") >> 20
         self.assertIn(f"exceed the host's {host_mb} MiB", self.refusal(*other, "--set", "nodes_per_host=2", "--set", f"limits.cache_mb={host_mb}"))
 
