@@ -40,13 +40,14 @@ void config__count_own_files(const char *path, struct node_config *config) {
     globfree(&files);
 }
 
-// Replaces the text from `at` to `end` within `text`, and returns whether the result fits.
-static bool splice_text(char *text, size_t size, char *at, const char *end, const char *with) {
-    const size_t rest = strlen(end) + 1;
-    const size_t added = strlen(with);
-    if ((size_t)(at - text) + added + rest > size) { return false; }
-    memmove(at + added, end, rest);
-    memcpy(at, with, added);
+// Replaces the part of `text` from `at` to `end`, and returns whether the result fits.
+static bool splice_text(char *text, size_t size, const char *at, const char *end,
+                        const char *with) {
+    char result[NODE_CONFIG_PATH_SIZE_MAX];
+    const int length =
+        snprintf(result, sizeof(result), "%.*s%s%s", (int)(at - text), text, with, end);
+    if (length < 0 || (size_t)length >= size) { return false; }
+    memcpy(text, result, (size_t)length + 1);
     return true;
 }
 
