@@ -35,20 +35,30 @@ def obstacle() -> str | None:
 
 
 class Root:
-    def __init__(self) -> None:
+    def __init__(self, original: "Root | None" = None, network_pid: int | None = None) -> None:
+        """Starts from the files of `original` if it is given, and in the network of that process."""
+        self.network_pid = network_pid
         self.work = pathlib.Path(tempfile.mkdtemp(prefix="lightcone-root-"))
         self.path = self.work / "root"
         self.cgroup = pathlib.Path(str(own_cgroup()), self.work.name)
         self.keeper: subprocess.Popen[bytes] | None = None  # the parent of systemd
         atexit.register(self.close)
-        debian.unpack(self.path)
+        if original:
+            run("cp", "-a", original.path, self.path)
+        else:
+            debian.unpack(self.path)
+        self.boot()
+        if not original:
+            self.online("apt-get", "update")
+
+    def boot(self) -> None:
         self.cgroup.mkdir()
+        network = [str(self.network_pid)] if self.network_pid else []
         with open(self.work / "boot.log", "wb") as log:
-            self.keeper = subprocess.Popen([pathlib.Path(__file__).with_name("boot"), self.path, self.cgroup],
+            self.keeper = subprocess.Popen([pathlib.Path(__file__).with_name("boot"), self.path, self.cgroup, *network],
                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
         self.pid = until("systemd", self.systemd)
         until("the end of the boot", lambda: self.succeeds("systemctl", "is-active", "multi-user.target"))
-        self.online("apt-get", "update")
 
     def children(self) -> list[int]:
         assert self.keeper is not None
@@ -87,12 +97,17 @@ class Root:
         names = [self.bring(each) if isinstance(each, pathlib.Path) else each for each in packages]
         return self.online("apt-get", "install", "--yes", *names)
 
-    def close(self) -> None:
-        atexit.unregister(self.close)
+    def halt(self) -> None:
+        """Kills all processes at once."""
         if self.keeper is not None and self.keeper.poll() is None:
             for pid in self.children():
                 os.kill(pid, signal.SIGKILL)  # the kernel ends all of a namespace with its first process
             self.keeper.wait()
+        self.keeper = None
         for folder, _, _ in os.walk(self.cgroup, topdown=False):
             os.rmdir(folder)
+
+    def close(self) -> None:
+        atexit.unregister(self.close)
+        self.halt()
         run("rm", "-rf", "--one-file-system", self.work)

@@ -2,6 +2,7 @@
 """The CLI commands that no procedure of the other steps needs, each with a check of its effect."""
 import json
 import os
+import subprocess
 import tarfile
 from typing import Any
 
@@ -56,11 +57,14 @@ def keyspaces(site: Deployment) -> None:
     site.cli("keyspace restore copy")
     assert site.cli("kv get copy a") == "2"
     secret = os.urandom(16).hex()
-    search = f"grep -rqsF {secret} /var/lib/lightcone /var/lib/lightcone-nodes"
+
+    def search() -> int:
+        return subprocess.run(["grep", "-rqsF", secret, *(it.data for it in site.nodes)], check=False).returncode
+
     site.cli(f"kv put copy secret {secret}")
-    site.shell(search)
+    assert search() == 0
     site.shell(f"lightcone keyspace delete copy; lightcone keyspace erase copy; lightcone cluster purge --erased --wait-seconds {PATIENCE_S}")
-    code = until("a search that no deleted file interrupts", lambda: {site.attempt(search).returncode} - {2})
+    code = until("a search that no deleted file interrupts", lambda: {search()} - {2})
     assert code == {1}, "the purge has left a copy"
     site.expected_errors.append(NEW_HOME_REPORT)
     site.cli("keyspace create carts --everywhere")
@@ -83,7 +87,7 @@ def shards(site: Deployment) -> None:
     site.shows(f"shard why {shard}", "0 excess voters in a single region")
     before = voters()
     source = site.node(min(before))
-    (target,) = (it for it in site.region(source.region) if it is not source)
+    (target,) = (it for it in source.host.nodes if it is not source)
     site.cli(f"shard move {shard} --from {source.id} --to {target.id} --wait")
     until("the move", lambda: voters() == before - {source.id} | {target.id})
     for line, leader in (f"transfer {shard} --to", target.id), (f"transfer-leader {shard}", max(before)):
@@ -196,7 +200,7 @@ def etcd_import(site: Deployment) -> None:
     run("etcdctl", "--endpoints=127.0.0.1:2379", f"--command-timeout={PATIENCE_S}s", "put", "color", "green")
     site.shell("lightcone keyspace create etcd --etcd; lightcone etcd import etcd --from http://127.0.0.1:2379")
     site.stop("etcd")
-    assert run("etcdctl", f"--endpoints=https://{site.machines[1].host}:7402", f"--command-timeout={PATIENCE_S}s", "--cacert=ca.crt",
+    assert run("etcdctl", f"--endpoints=https://{site.nodes[1].etcd}", f"--command-timeout={PATIENCE_S}s", "--cacert=ca.crt",
                "--cert=client.crt", "--key=client.key", "get", "color", cwd=site.folder / "certs/root").endswith("color\ngreen\n")
     until("a backup of the import", lambda: any(it["keyspace"] == "etcd" and it["rows"] for it in site.json(f"backup list {BACKUPS}")["backups"]))
 
@@ -206,9 +210,9 @@ def diagnostics(site: Deployment) -> None:
     with tarfile.open(site.folder / "bundle.tar.gz") as archive:
         manifest = archive.extractfile(next(it for it in archive if it.name.endswith("/manifest.json")))
         assert manifest and json.load(manifest)["missing"] == []
-    for machine in site.machines:
-        site.shell(f"journalctl --unit={machine.unit} >{machine.name}.log")
-    assert site.cli("logs merge n?.log").count("event=node.core.started") == site.shell("cat n?.log").count("event=node.core.started") >= 6
+    for node in site.nodes:
+        (site.folder / f"{node.name}.log").write_text(site.journal(node.unit, "--output=short"))
+    assert site.cli("logs merge n?-?.log").count("event=node.core.started") == site.shell("cat n?-?.log").count("event=node.core.started") >= 6
 
 
 def every_command_has_run(site: Deployment) -> None:

@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Six nodes in three regions under the package's units, the services beside them, and the checks that follow every step."""
+"""Six nodes on three hosts, the services on the operator's machine, and the checks that follow every step."""
 import json
 import re
-import shlex
 import shutil
 import subprocess
 from collections.abc import Iterable
 from typing import Any
 
 from box_office import BoxOffice
+from hosts import Host, Node
 from minio_server import Minio, install
 from network import move_thread
 from packages import made
-from programs import PATIENCE_S, commands, run, until
+from programs import PATIENCE_S, commands, until
 from root import Root
 from scraper import Scraper
 from webhook import Receiver
@@ -26,25 +26,16 @@ OUTAGE_REPORTS = ("lightcone backup follow: .*retrying: ", "warning: the catalog
 NEW_HOME_REPORT = r"warning: carts@\w+ is catching up"
 
 
-class Machine:
-    """The first runs the plain unit, and the others run the template."""
-
-    def __init__(self, number: int) -> None:
-        self.name, self.host, self.region = f"n{number}", f"10.75.0.{number}", REGIONS[(number - 1) % len(REGIONS)]
-        self.rpc, self.http = f"{self.host}:7401", f"{self.host}:7399"
-        self.id = 0  # assigned by the cluster
-        if number == 1:
-            self.unit, self.config, self.data = "lightcone", "etc/lightcone/node.yaml", "var/lib/lightcone"
-        else:
-            self.unit, self.config, self.data = f"lightcone@n{number}", f"etc/lightcone/node-n{number}.yaml", f"var/lib/lightcone-nodes/n{number}"
-
-
 class Deployment:
     def __init__(self, root: Root) -> None:
-        """Installs the packages, and moves the calling thread into the root's network."""
+        """Installs the package, makes the hosts as copies of the root, and moves the calling thread into the root's network."""
         self.root, self.folder = root, root.path / "srv"
-        self.machines = [Machine(number) for number in range(1, 7)]
-        self.addresses = ",".join(it.rpc for it in self.machines)
+        root.install(made("lightcone_*.deb"))
+        # The copies must not share a node's identity, and no file may change while it is copied.
+        root.run("sh", "-ec", "systemctl stop lightcone; rm -r /var/lib/lightcone; journalctl --relinquish-var")
+        self.hosts = [Host(root, number, region) for number, region in enumerate(REGIONS, 1)]
+        self.nodes = [it for host in self.hosts for it in host.nodes]
+        self.addresses = ",".join(it.rpc for it in self.nodes)
         self.invocations: dict[str, str] = {}  # of the units that must keep running
         self.expected_errors: list[str] = []  # patterns for the lines of check_logs
         self.late_errors: list[str] = []  # those of the previous step
@@ -52,18 +43,14 @@ class Deployment:
         self.unused_commands = set(commands())
         self.app = BoxOffice(self.addresses, self.folder)
         self.enter = (*root.enter("--net"), f"LIGHTCONE_ADDRESS={self.addresses}", "LIGHTCONE_CERTS=/srv/certs/root")
-        root.install(made("lightcone_*.deb"), "etcd-server")
-        self.shell("systemctl stop lightcone etcd")
-        self.prometheus = Scraper(root, [it.http for it in self.machines])
+        root.run("journalctl", "--flush")
+        root.install("etcd-server")
+        self.shell("systemctl stop etcd")
+        self.prometheus = Scraper(root, [it.http for it in self.nodes])
         install()
         move_thread(root.pid)
         (root.work / "minio").mkdir()
         self.minio, self.receiver = Minio(root.work / "minio"), Receiver()
-        self.network("ip", "-batch", "-", input="".join(f"address add {it.host} dev lo\n" for it in self.machines))
-
-    def network(self, *words: str, **options: Any) -> None:
-        """Runs one of this machine's tools in the root's network."""
-        run("nsenter", f"--target={self.root.pid}", "--net", *words, **options)
 
     def attempt(self, script: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         """Runs a script in /srv of the root, as the database user root."""
@@ -99,40 +86,49 @@ class Deployment:
         assert found
         return found
 
-    def region(self, *names: str) -> list[Machine]:
-        return [it for it in self.machines if it.region in names]
+    def region(self, *names: str) -> list[Host]:
+        return [it for it in self.hosts if it.region in names]
 
-    def node(self, node_id: int) -> Machine:
-        return next(it for it in self.machines if it.id == node_id)
+    def node(self, node_id: int) -> Node:
+        return next(it for it in self.nodes if it.id == node_id)
 
     def wait_healthy(self) -> None:
         self.shows("cluster status", "nodes live +6 of 6")
         self.cli(f"cluster status --wait-healthy --timeout {PATIENCE_S}s")
         ids = {it["rpc_address"]: it["id"] for it in self.json("node list")["nodes"]}
-        for machine in self.machines:
-            machine.id = ids[machine.rpc]
+        for node in self.nodes:
+            node.id = ids[node.rpc]
+
+    def locate(self, unit: str) -> tuple[Root, str]:
+        """A unit is written HOST:NAME, or NAME on the operator's machine."""
+        host, _, name = unit.rpartition(":")
+        return next((it for it in self.hosts if it.name == host), self.root), name
+
+    def systemctl(self, verb: str, *units: str) -> str:
+        return "".join(root.run("systemctl", *verb.split(), name) for root, name in map(self.locate, units))
 
     def state(self, unit: str, name: str) -> str:
-        return self.shell(f"systemctl show --value --property={name} {unit}").strip()
+        return self.systemctl(f"show --value --property={name}", unit).strip()
 
-    def journal(self, unit: str) -> str:
-        return self.shell(f"journalctl --all --output=cat --unit={unit}")
+    def journal(self, unit: str, *options: str) -> str:
+        root, name = self.locate(unit)
+        return root.run("journalctl", "--quiet", "--all", "--output=cat", f"--unit={name}", *options)
 
-    def supervise(self, unit: str) -> None:
-        self.invocations[unit] = self.state(unit, "InvocationID")
+    def supervise(self, *units: str) -> None:
+        for unit in units:
+            self.invocations[unit] = self.state(unit, "InvocationID")
 
     def release(self, *units: str) -> None:
         """Announces that the units are about to stop."""
         self.check_units()
-        if any(it.unit in units for it in self.machines):
+        if any(it.unit in units for it in self.nodes):
             self.expected_errors += OUTAGE_REPORTS
         for unit in units:
             del self.invocations[unit]
 
     def start(self, *units: str) -> None:
-        self.shell(shlex.join(["systemctl", "start", *units]))
-        for unit in units:
-            self.supervise(unit)
+        self.systemctl("start", *units)
+        self.supervise(*units)
 
     def spawn(self, unit: str, user: str, line: str) -> None:
         """Runs a CLI command as a transient unit."""
@@ -141,38 +137,40 @@ class Deployment:
 
     def stop(self, *units: str) -> None:
         self.release(*units)
-        self.shell(shlex.join(["systemctl", "stop", *units]))
+        self.systemctl("stop", *units)
         for unit in units:
             assert self.state(unit, "Result") == "success", f"{unit} did not stop cleanly:\n{self.journal(unit)[-2000:]}"
 
-    def power_off(self, machines: list[Machine]) -> None:
-        """Drops the machines' packets first, so that nobody sees their connections close."""
-        units = [it.unit for it in machines]
-        self.release(*units)
-        self.network("nft", "-f", "-", input="".join(
-            f"table ip {it.name} {{ chain off {{ type filter hook input priority 0; ip saddr {it.host} drop; ip daddr {it.host} drop; }}; }}\n"
-            for it in machines))
-        self.shell(f"systemctl kill --signal=KILL --kill-whom=main {shlex.join(units)}; systemctl stop {shlex.join(units)}")
+    def power_off(self, hosts: list[Host]) -> None:
+        self.release(*(it.unit for host in hosts for it in host.nodes))
+        for host in hosts:
+            host.cut_power()
 
-    def power_on(self, machines: list[Machine]) -> None:
-        self.network("nft", "-f", "-", input="".join(f"delete table ip {it.name}\n" for it in machines))
-        self.start(*(it.unit for it in machines))
+    def power_on(self, hosts: list[Host]) -> None:
+        """The nodes start because their units are enabled."""
+        for host in hosts:
+            host.restore_power()
+            self.supervise(*(it.unit for it in host.nodes))
 
-    def wipe(self, machines: Iterable[Machine]) -> None:
-        for machine in machines:
-            shutil.rmtree(self.root.path / machine.data)
+    def wipe(self, nodes: Iterable[Node]) -> None:
+        for node in nodes:
+            shutil.rmtree(node.data)
+
+    def roots(self) -> list[Root]:
+        """Returns the machines that are running."""
+        return [it for it in (self.root, *self.hosts) if it.keeper]
 
     def check_units(self) -> None:
-        shown = self.shell(shlex.join(["systemctl", "show", "--property=InvocationID,SubState", *self.invocations])).split("\n\n")
-        ended = [unit for (unit, invocation), state in zip(self.invocations.items(), shown)
-                 if set(state.split()) != {f"InvocationID={invocation}", "SubState=running"}]
-        assert not ended, f"unplanned stop or restart of {ended}:\n" + self.shell(
-            f"journalctl --lines=10 --unit={ended[0]}; journalctl --lines=10 UNIT={ended[0]}.service")
+        for unit, invocation in self.invocations.items():
+            root, name = self.locate(unit)
+            state = self.systemctl("show --property=InvocationID,SubState", unit)
+            assert set(state.split()) == {f"InvocationID={invocation}", "SubState=running"}, f"unplanned stop or restart of {unit}:\n" + root.run(
+                "sh", "-c", f"journalctl --lines=10 --unit={name}; journalctl --lines=10 UNIT={name}.service")
 
     def check_logs(self) -> None:
         """A node's unit gives stray output the priority of an error. The CLI starts its errors with the command's name."""
         read = "journalctl --quiet --all --output=with-unit --unit='lightcone*'"
-        lines = self.shell(f"journalctl --sync; {read} --priority=err").splitlines()
+        lines = "".join(root.run("sh", "-ec", f"journalctl --sync; {read} --priority=err 2>/dev/null") for root in self.roots()).splitlines()
         lines += re.findall(r".*\]: (?:lightcone [a-z ]+|warning): .*", self.shell(f"{read} --identifier=lightcone"))
         patterns = self.expected_errors + self.late_errors
         unexpected = [line for line in lines if line not in self.checked_lines and not any(re.search(it, line) for it in patterns)]

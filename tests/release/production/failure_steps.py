@@ -2,26 +2,27 @@
 """Failures, from one process to the whole cluster, and the recovery from each."""
 import re
 
-from deployment import BACKUPS, FOLLOWER, NEW_HOME_REPORT, Deployment, Machine
+from deployment import BACKUPS, FOLLOWER, NEW_HOME_REPORT, Deployment
+from hosts import Host, Node
 from log_lines import parse
 from packages import VERSION, made
 from programs import CHECKOUT, run, until
 from routine_steps import initialize, open_shop, spans_regions
 
 
-def ids(machines: list[Machine]) -> str:
-    return ",".join(str(it.id) for it in machines)
+def nodes_of(hosts: list[Host]) -> list[Node]:
+    return [it for host in hosts for it in host.nodes]
 
 
 def crash(site: Deployment) -> None:
     """The journal gets a stack trace, which the packaged symbols resolve."""
-    unit = site.machines[0].unit
+    unit = site.nodes[0].unit
     site.expected_errors.append(rf"\[{site.state(unit, 'MainPID')}\]: .*event=node.fatal why=SIGSEGV ")
     site.release(unit)
-    site.shell(f"systemctl kill --signal=SEGV --kill-whom=main {unit}")
+    site.systemctl("kill --signal=SEGV --kill-whom=main", unit)
     until("the restart by systemd", lambda: (site.state(unit, "NRestarts"), site.state(unit, "SubState")) == ("1", "running"))
     site.supervise(unit)
-    (report,) = (it for it in parse(site.shell(f"journalctl --all --output=cat --priority=err --unit={unit}")) if it["event"] == "node.fatal")
+    (report,) = (it for it in parse(site.journal(unit, "--priority=err")) if it["event"] == "node.fatal")
     assert report["version"] == VERSION, report
     run("dpkg-deb", "--extract", made("lightcone-dbgsym_*.deb"), site.folder / "symbols")
     (symbols,) = (site.folder / "symbols").rglob(f"{report['build_id'][2:]}.debug")
@@ -31,6 +32,22 @@ def crash(site: Deployment) -> None:
     site.wait_healthy()
 
 
+def host_loss(site: Deployment) -> None:
+    """The host of the catalog's leader loses power. The shop and the catalog stay writable, and no other host can be drained."""
+    lost = site.node(site.json("cluster status")["catalog_leader"]).host
+    other = next(it for it in site.hosts if it is not lost)
+    site.power_off([lost])
+    site.check()
+    site.shows("cluster status", "nodes live +4 of 6")
+    site.cli("outbox topics create shop outage; lightcone outbox topics delete shop outage")
+    assert "would have no majority" in site.cli(f"node drain --host {other.address}", code=1)
+    site.app.wait_for_messages()
+    before = [it.id for it in lost.nodes]
+    site.power_on([lost])
+    site.wait_healthy()
+    assert [it.id for it in lost.nodes] == before
+
+
 def region_outage(site: Deployment) -> None:
     """The lost region has the shop's leaders, and the first address of every client."""
     def alerts() -> set[str]:
@@ -38,14 +55,14 @@ def region_outage(site: Deployment) -> None:
 
     lost = site.region("eu")
     site.cli("keyspace alter shop --leaders eu --wait")
-    until("leaders in eu", lambda: {it["leader"] for it in site.json("shard list shop")["shards"]} <= {it.id for it in lost})
+    until("leaders in eu", lambda: {it["leader"] for it in site.json("shard list shop")["shards"]} <= {it.id for it in nodes_of(lost)})
     shard = site.json("shard list carts@eu")["shards"][0]["id"]
     site.cli(f"shard split {shard} m")
     site.shows("shard list carts@eu", " m +- ")
     began = site.json("cluster status")["hlc"]
     site.power_off(lost)
     site.check()
-    until("NodeDown", lambda: alerts() == {it.http for it in lost})
+    until("NodeDown", lambda: alerts() == {it.http for it in nodes_of(lost)})
     site.shows("cluster status", "nodes live +4 of 6")
     site.cli("kv add carts@us grace pen")
     site.cli(f"shard merge {shard} --no-wait")  # cannot proceed while its region is down
@@ -98,9 +115,9 @@ def cluster_restore(site: Deployment) -> None:
     site.app.stop()
     site.stop("lightcone-mail", FOLLOWER)
     notes = site.cli("kv export notes")
-    site.power_off(site.machines)
-    site.wipe(site.machines)
-    site.power_on(site.machines)
+    site.power_off(site.hosts)
+    site.wipe(site.nodes)
+    site.power_on(site.hosts)
     initialize(site)
     site.cli(f"backup restore {BACKUPS} --all --until latest")
     assert site.cli("kv export notes") == notes
@@ -110,16 +127,16 @@ def cluster_restore(site: Deployment) -> None:
     site.app.wait_for_messages()
 
 
-def recover(site: Deployment, lost: list[Machine], command: str, options: str = "") -> None:
-    """Recovers from the permanent loss of some machines, and replaces them."""
-    survivor = next(it for it in site.machines if it not in lost)
+def recover(site: Deployment, lost: list[Host], command: str, options: str = "") -> None:
+    """Recovers from the permanent loss of some hosts, and replaces them."""
+    survivor = next(it for it in site.nodes if it.host not in lost)
     site.expected_errors.append("starting a new chain: an unsafe recovery")
     site.wait_healthy()
     site.power_off(lost)
-    line = f"{command} --address {survivor.rpc} --gone {ids(lost)}"
+    line = f"{command} --address {survivor.rpc} --gone {','.join(str(it.id) for it in nodes_of(lost))}"
     site.shows(f"{line} 2>&1 || true", "To proceed.* --confirm")
     site.cli(f"{line} --confirm {site.json(line)['token']} --reason fire {options}")
-    site.wipe(lost)
+    site.wipe(nodes_of(lost))
     site.power_on(lost)
     site.wait_healthy()
     until("a voter in each region", lambda: spans_regions(site, "shop"))

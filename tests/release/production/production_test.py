@@ -21,7 +21,7 @@ STEPS = (
     command.keys, command.transactions, command.keyspaces, command.shards, command.nodes, command.access, command.outbox, command.ledger,
     command.scheduled_backups, command.etcd_import, command.diagnostics,
     job.start, routine.certificate_rotation, routine.rolling_restart,
-    failure.crash, failure.region_outage, failure.point_in_time_restore, failure.tenant_restore,
+    failure.crash, failure.host_loss, failure.region_outage, failure.point_in_time_restore, failure.tenant_restore,
     job.takeover, failure.cluster_restore, job.restored,
     routine.node_replacement, failure.shard_recovery, failure.cluster_recovery, failure.restore_after_recovery,
     command.every_command_has_run,
@@ -37,6 +37,8 @@ class Production(unittest.TestCase):
         root = Root()
         cls.addClassCleanup(root.close)
         cls.site = Deployment(root)
+        for host in cls.site.hosts:
+            cls.addClassCleanup(host.close)
         cls.addClassCleanup(cls.site.app.stop)
         cls.enterClassContext(cls.site.receiver)
         cls.enterClassContext(cls.site.minio)
@@ -51,7 +53,7 @@ class Production(unittest.TestCase):
             self.site.check()
         except Exception:
             journal = pathlib.Path(os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR", "/tmp"), f"production-{os.getpid()}.log")
-            journal.write_text(self.site.shell("journalctl --all --output=with-unit"))
+            journal.write_text("".join(it.run("journalctl", "--all", "--output=with-unit") for it in self.site.roots()))
             print(f"the journal is in {journal}")
             self.site.check_units()  # A dead node is the likelier cause.
             raise

@@ -1,25 +1,52 @@
 # SPDX-License-Identifier: Apache-2.0
 """Going live, and planned maintenance."""
-import json
 import re
+import shutil
 import subprocess
 
 from box_office import TICKETS
 from browser import Browser
-from deployment import FOLLOWER, REGIONS, Deployment, Machine
+from deployment import FOLLOWER, REGIONS, Deployment
+from hosts import Host, Node
+from packages import made
 from page import Reader, Step
-from programs import CHECKOUT, PATIENCE_S, until
+from programs import CHECKOUT, PATIENCE_S, documented, until
 
 USERS = "root app backup oncall"
 
 
+def guide(site: Deployment, host: Host, block: str) -> str:
+    """Returns a block of the guide as it applies to this host, which the guide calls m1."""
+    hosts = [host, *(it for it in site.hosts if it is not host)]
+    return re.sub(r"m(\d)\.example", lambda name: hosts[int(name[1]) - 1].address, documented(block, "several-nodes"))
+
+
+def follow_guide(site: Deployment, host: Host, block: str) -> None:
+    for line in guide(site, host, block).splitlines()[1:]:
+        if line.startswith("sudo "):
+            host.run("bash", "-c", line.removeprefix("sudo "))
+        else:
+            site.shell(line)
+
+
 def install_certificates(site: Deployment) -> None:
-    for name in ("backup", *(it.name for it in site.machines)):
-        site.shell(f"install -D -m 640 -g lightcone -t /etc/lightcone/tls/{name} certs/{name}/*")
+    site.shell("install -D -m 640 -g lightcone -t /etc/lightcone/tls/backup certs/backup/*")
+    for host in site.hosts:
+        shutil.copytree(site.folder / "certs" / host.name, host.path / "srv/certs", dirs_exist_ok=True)
+        host.run("sh", "-c", "install -m 640 -g lightcone certs/* /etc/lightcone/tls")
+
+
+def start_too_early(site: Deployment, node: Node) -> None:
+    """The host's first node still runs with the package's configuration, and so has all of the memory."""
+    cause = r"lightconed: this node needs \d+ MiB, but running nodes have"
+    site.expected_errors += [cause, "Failed to start lightcone@2"]
+    node.host.run("systemctl", "start", "lightcone@2", code=1)
+    site.systemctl("stop", node.unit)
+    until("the cause", lambda: re.search(cause, site.journal(node.unit)))
 
 
 def initialize(site: Deployment) -> None:
-    assert site.json(f"cluster init --address {site.machines[0].rpc} --timeout {PATIENCE_S}s")["replicas"] == 3
+    assert site.json(f"cluster init --address {site.nodes[0].rpc} --timeout {PATIENCE_S}s")["replicas"] == 3
     site.cli("cluster settings disks.low_percent=0 disks.full_percent=0")  # The test machine's disk may be almost full.
     site.wait_healthy()
 
@@ -32,19 +59,20 @@ def open_shop(site: Deployment) -> None:
 
 def deploy(site: Deployment) -> None:
     site.shell(f"lightcone cert ca prod; lightcone cert client {USERS}")
-    for it in site.machines:
-        site.cli(f"cert node {it.name} --host {it.host}")
-        (site.root.path / it.config).write_text(json.dumps({
-            "data_dir": f"/{it.data}", "region": it.region, "zone": f"{it.region}-{it.name}",
-            "listen": {"peer": f"{it.host}:7400", "rpc": it.rpc, "http": it.http, "etcd": f"{it.host}:7402"},
-            "join": [f"{seed.host}:7400" for seed in site.machines[:3]],
-            "tls.dir": f"/etc/lightcone/tls/{it.name}", "audit.file": f"/var/log/lightcone/audit-{it.name}.log"}))
+    site.systemctl("start", site.nodes[0].unit)  # as after the installation
+    for host in site.hosts:
+        site.cli(f"cert node {host.name} --host {host.address}")
+        (host.path / "etc/lightcone/node.yaml").write_text(
+            guide(site, host, "/etc/lightcone/node.yaml") + f"listen.etcd: {host.nodes[0].etcd}\nregion: {host.region}\nzone: {host.region}-a\n")
     install_certificates(site)
     site.shell("cat >/etc/lightcone/backup.env", f"LIGHTCONE_ADDRESS={site.addresses}\nLIGHTCONE_CERTS=/etc/lightcone/tls/backup\n")
     # The units let a forbidden system call fail quietly. On one node it is fatal, so that the test notices it.
-    site.shell(f"install -D -m 644 /dev/stdin /etc/systemd/system/{site.machines[1].unit}.service.d/strict.conf; systemctl daemon-reload",
-               "[Service]\nSystemCallErrorNumber=kill\n")
-    site.start(*(it.unit for it in site.machines))
+    site.hosts[0].run("sh", "-c", "install -D -m 644 /dev/stdin /etc/systemd/system/lightcone@2.service.d/strict.conf; systemctl daemon-reload",
+                      input="[Service]\nSystemCallErrorNumber=kill\n")
+    start_too_early(site, site.nodes[1])
+    for host in site.hosts:
+        follow_guide(site, host, "start the nodes")
+    site.supervise(*(it.unit for it in site.nodes))
     initialize(site)
     for line in ("keyspace create shop --split-at order/ --split-at seat/ --split-at tickets --provenance on", f"kv incr shop tickets {TICKETS}",
                  "outbox topics create shop mail", "outbox topics create shop lapse",
@@ -58,8 +86,8 @@ def sandbox(site: Deployment) -> None:
     """Nodes can read the kernel's clock state, and lack the capability to change it. Their library hooks work."""
     clocks = site.cli("node skew")
     assert clocks.count("synchronized") == 6, clocks
-    for unit in (FOLLOWER, *(it.unit for it in site.machines)):
-        status = site.shell(f"cat /proc/{site.state(unit, 'MainPID')}/status")
+    for unit in (FOLLOWER, *(it.unit for it in site.nodes)):
+        status = site.locate(unit)[0].run("cat", f"/proc/{site.state(unit, 'MainPID')}/status")
         assert re.search(r"(?s)CapBnd:\t0+\n.*NoNewPrivs:\t1\nSeccomp:\t2", status), status
         assert "event=daemon.unprotected" not in site.journal(unit)
 
@@ -70,23 +98,23 @@ class Checklist(Reader):
         self.site = site
 
     def _run(self, step: Step) -> subprocess.CompletedProcess[str]:
-        done = self.site.attempt(f"exec 2>&1; NODE={self.site.machines[0].rpc}; {step.command}")
+        done = self.site.attempt(f"exec 2>&1; NODE={self.site.nodes[0].rpc}; {step.command}")
         self.site.check_units()
         return done
 
 
 def spans_regions(site: Deployment, keyspace: str) -> bool:
     """Returns whether the catalog and the keyspace's shards have a voter in each region."""
-    regions = {it.id: it.region for it in site.machines}
+    regions = {it.id: it.region for it in site.nodes}
     return all(not shard.get("targets") and {regions.get(it["node"]) for it in shard["replicas"] if it["role"] == "voter"} == set(REGIONS)
                for shard in [site.json("shard show 1")["shard"], *site.json(f"shard list {keyspace}")["shards"]])
 
 
-def restart_drained(site: Deployment, machine: Machine) -> None:
-    assert all(it["leader"] != machine.id for it in site.json(f"shard list shop --address {machine.rpc}")["shards"])
-    site.stop(machine.unit)
+def restart_drained(site: Deployment, node: Node) -> None:
+    assert all(it["leader"] != node.id for it in site.json(f"shard list shop --address {node.rpc}")["shards"])
+    site.stop(node.unit)
     site.app.advance()
-    site.start(machine.unit)
+    site.start(node.unit)
 
 
 def checklist(site: Deployment) -> None:
@@ -97,7 +125,8 @@ def checklist(site: Deployment) -> None:
         page.look(words)
     page.act("keyspace alter")
     page.look("op why")
-    until("the audit record", lambda: re.search(r"event=audit.refused .*user=app ", site.shell("cat /var/log/lightcone/audit-*.log")))
+    until("the audit record", lambda: re.search(r"event=audit.refused .*user=app ", "".join(
+        host.run("cat", "/var/log/lightcone/audit.log", "/var/log/lightcone/audit-2.log") for host in site.hosts)))
     shop = site.json("keyspace show shop")
     assert shop["retention_ms"] == 86_400_000 and shop["policy"]["survive"] in ("auto", "region"), shop
     assert spans_regions(site, "shop")
@@ -121,8 +150,8 @@ def console(site: Deployment) -> None:
         browser.open(url, hurried=False)
         browser.shows("#verdict", "^Healthy$")
         browser.shows(".figures", "Live nodes 6 of 6.* Requests/s [1-9]")
-        for machine in site.machines:
-            browser.shows(f"[data-node='{machine.id}']", f"{machine.region}.*synced")
+        for node in site.nodes:
+            browser.shows(f"[data-node='{node.id}']", f"{node.region}.*synced")
         for panel in ("keyspaces", "outbox", "shard-rows", "hot", "heat"):
             browser.shows(f"#{panel}", "shop")
         assert browser.complaints() == []
@@ -130,42 +159,55 @@ def console(site: Deployment) -> None:
 
 
 def rolling_restart(site: Deployment) -> None:
-    for machine in site.machines:
-        site.cli(f"node drain {machine.id}")
-        restart_drained(site, machine)
-        site.cli(f"cluster status --wait-healthy --timeout {PATIENCE_S}s")
+    """Installing the package again restarts no node. The manual's commands then restart those of one host at a time."""
+    for host in site.hosts:
+        units = [it.unit for it in host.nodes]
+        host.run("dpkg", "--install", made("lightcone_*.deb").name)
+        before = {site.state(it, "InvocationID") for it in units}
+        site.release(*units)
+        follow_guide(site, host, "restart a machine")
+        assert not before & {site.state(it, "InvocationID") for it in units}
+        site.supervise(*units)
+        site.app.advance()
+    site.release(*units)
+    host.run("systemctl", "stop", "lightcone.target")
+    assert {site.state(it, "ActiveState") for it in units} == {"inactive"}
+    host.run("systemctl", "start", "lightcone.target")
+    site.supervise(*units)
+    site.wait_healthy()
     site.shows("node list", r"(^ *\d+ +live .*\n){6}")
 
 
 def certificate_rotation(site: Deployment) -> None:
     """Replaces the CA and all certificates as the manual says, without restarting any node or client."""
     def loads() -> list[int]:
-        return [site.journal(it.unit).count("event=tls.loaded") for it in site.machines]
+        return [site.journal(it.unit).count("event=tls.loaded") for it in site.nodes]
 
     script = re.findall(r"(?s)## Rotate the CA\n.*?```sh\n(.*?)```", (CHECKOUT / "docs/how-to/tls.md").read_text())[0]
     site.shell("cp -r certs/app retired")
     for line in script.splitlines():
         before = loads()
-        site.shell(line.replace("prod-eu", "prod").replace("n1 n2 n3", "n{1..6}").replace("root app", USERS))
+        site.shell(line.replace("prod-eu", "prod").replace("root app", USERS))
         install_certificates(site)
-        site.shell("systemctl reload lightcone 'lightcone@*'")
+        for host in site.hosts:
+            host.run("systemctl", "reload", "lightcone.target")
         until("the reloads", lambda: all(now > then for now, then in zip(loads(), before)))
         site.app.advance()
     site.shell("cat certs/ca.crt >>retired/ca.crt")
-    for machine in site.machines:
-        assert site.json(f"whoami --address {machine.rpc} --certs certs/app")["user"] == "app"
-        assert "the node rejected your certificate" in site.cli(f"whoami --address {machine.rpc} --certs retired", code=1)
+    for node in site.nodes:
+        assert site.json(f"whoami --address {node.rpc} --certs certs/app")["user"] == "app"
+        assert "the node rejected your certificate" in site.cli(f"whoami --address {node.rpc} --certs retired", code=1)
     site.wait_healthy()
     site.app.wait_for_messages()
 
 
 def node_replacement(site: Deployment) -> None:
-    machine = next(it for it in reversed(site.machines) if site.json(f"node show {it.id}")["replica_count"] > 0)
-    old_id = machine.id
+    node = next(it for it in reversed(site.nodes) if site.json(f"node show {it.id}")["replica_count"] > 0)
+    old_id = node.id
     site.cli(f"node decommission {old_id} --wait")
     assert all(it["node"] != old_id for shard in site.json("shard list")["shards"] for it in shard["replicas"])
-    site.stop(machine.unit)
-    site.wipe([machine])
-    site.start(machine.unit)
+    site.stop(node.unit)
+    site.wipe([node])
+    site.start(node.unit)
     site.wait_healthy()
-    assert machine.id != old_id
+    assert node.id != old_id
