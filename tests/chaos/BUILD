@@ -175,6 +175,13 @@ cluster_test(
 )
 
 cluster_test(
+    name = "load_moves_test",
+    src = "load_moves",
+    data = [":fixtures"],
+    tags = ["full"],
+)
+
+cluster_test(
     name = "sessions_test",
     src = "sessions",
     args = ["--short"],

@@ -57,7 +57,7 @@ def run_round(nemesis: Nemesis, load: Workload) -> None:
         nemesis.heal(load.cluster)
 
 
-def _attack(nemeses: list[Nemesis], load: Workload, seconds: float) -> None:
+def take_turns(nemeses: list[Nemesis], load: Workload, seconds: float) -> None:
     """Runs every nemesis once, and then shuffled passes until the time is over."""
     chance = random.Random(load.seed)
     start = checked = time.monotonic()
@@ -136,7 +136,7 @@ def run(names: list[str], seed: int, seconds: float, distance: bool, keep: str |
         except Exception:
             print(f"kept in {_keep(keep, seed, cluster, History(), [traceback.format_exc(-3)])}")
             raise
-        failures = drive(cluster, seed, all_features.ALL, lambda load: _attack(nemeses, load, seconds), keep)
+        failures = drive(cluster, seed, all_features.ALL, lambda load: take_turns(nemeses, load, seconds), keep)
     print(f"{'FAILED' if failures else 'passed'} all features{' over distance' if distance else ''}: seed {seed}, {time.monotonic() - start:.0f} s")
     for text in failures:
         print(f"    {text[:1500]}", flush=True)
