@@ -19,6 +19,7 @@
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/thread.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_snapshot_pace.h"
 #include "dataplane/tls/tls_keeper.h"
 #include "storage/seglog/seglog_posix.h"
 #include "txn/heat/heat.h"
@@ -176,7 +177,9 @@ static void on_turn(void *ctx) {
     if (self->options.turn != NULL) { self->options.turn(self->options.ctx); }
     if (self->core != NULL) {
         const uint64_t now = loop_monotonic_ns();
-        heat_note_busy(node_core_heat(self->core), now, now - loop_work_began_ns(self->loop));
+        const uint64_t busy_ns = now - loop_work_began_ns(self->loop);
+        heat_note_busy(node_core_heat(self->core), now, busy_ns);
+        replica_table_note_busy(node_core_table(self->core), now, busy_ns);
         node__space_turn(self, now);
         node_events_turn(&self->events, self, now);
     }

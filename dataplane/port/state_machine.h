@@ -99,6 +99,8 @@ struct state_machine {
     // Appends what tells whether a store holds the chunk that export_next gave last. NULL: the
     // machine does not know briefs; then it has no ingest_brief either.
     enum status (*export_brief)(void *ctx, const struct state_export *state, struct buf *out);
+    // Has the chunks that were not read yet compressed. May be NULL, and may be called again.
+    void (*export_compress)(void *ctx, struct state_export *state);
     void (*export_close)(void *ctx, struct state_export *state);
     // Marks the shard hollow: until ingest_end, and after any crash before it is durable, hollow()
     // says so and applied() is 0. What the shard held is no state any more, but may stay as
@@ -112,6 +114,9 @@ struct state_machine {
     // ingest_begin again, or leave it hollow. STATUS_NOT_CACHED: a job is comparing it with the
     // store; repeat the same call later.
     enum status (*ingest)(void *ctx, struct shard_id shard, struct slice chunk);
+    // Announces the chunks that ingest will get next, in order, so that one job compares several.
+    // Takes a reference, or returns false if enough are waiting. May be NULL.
+    bool (*ingest_ahead)(void *ctx, struct shard_id shard, struct bytes *chunk);
     // The next chunk in brief, in its place. Errors as ingest.
     enum status (*ingest_brief)(void *ctx, struct shard_id shard, struct slice brief,
                                 enum state_brief *out);

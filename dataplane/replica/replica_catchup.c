@@ -21,7 +21,7 @@ enum {
 struct lagging {
     struct node_id node;
     uint64_t snapshot_id;  // 0 = it follows the log
-    uint64_t received;     // bytes of that snapshot
+    uint64_t received;     // bytes of that snapshot, uncompressed like the log
     uint64_t missing;      // bytes of log
     struct replica_lag_peer lag;
 };
@@ -64,7 +64,7 @@ static bool observe(const struct replica *self, struct node_id node, struct lagg
     if (!is_live(self, node)) { return false; }
     const struct replica_outgoing *snapshot = snapshot_for(self, node);
     if (snapshot != NULL) {
-        *out = (struct lagging){node, snapshot->id, snapshot->bytes,
+        *out = (struct lagging){node, snapshot->id, snapshot->content,
                                 .missing = replica__log_size_after(self, snapshot->header.index)};
         return true;
     }
@@ -163,8 +163,8 @@ bool replica__can_catch_up(const struct replica *self, struct node_id node) {
 }
 
 // The latest consistency check gives the size of the state. The store's own estimate would not do:
-// it is compressed, unlike both the log and a snapshot. Entries after the check count on both
-// sides.
+// it is compressed, unlike the log and the records that a receiver has to write. Entries after the
+// check count on both sides.
 //
 // A peer that can catch up keeps its log. Otherwise one snapshot could follow another forever.
 bool replica__prefers_snapshot(const struct replica *self, struct node_id node) {

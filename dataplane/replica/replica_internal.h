@@ -17,6 +17,7 @@
 #include "dataplane/replica/replica_freshness.h"
 #include "dataplane/replica/replica_merge_internal.h"
 #include "dataplane/replica/replica_room.h"
+#include "dataplane/replica/replica_snapshot_pace.h"
 #include "dataplane/replica/replica_table.h"
 
 #include <stddef.h>
@@ -268,6 +269,7 @@ struct replica_table {
     struct replica_want *wants;         // in the order asked
     uint32_t want_count;
     uint32_t want_capacity;
+    struct replica_snapshot_pace snapshot_pace;
     uint64_t pace_ns;    // the bound on bytes a second forbids to send before
     uint64_t flush_sum;  // of what was applied when the latest flush began
     struct buf chunk;    // one chunk being read out, or one base being encoded

@@ -118,11 +118,13 @@ struct replica_outgoing {
     uint64_t last;         // number of the last chunk; 0 = not read yet
     uint64_t flying;       // bytes made and not acknowledged
     uint64_t bytes;        // acknowledged
+    uint64_t content;      // the same before compression, roughly
     uint64_t heard_ns;     // when the receiver last said anything
     uint64_t moved_ns;     // when it last took a chunk
     uint64_t window;       // of the receiver, in bytes
     uint64_t widen_at_ns;  // when an inferred window doubles
     bool window_is_told;
+    bool compresses;
     uint64_t resend_at_ns;
     uint64_t resend_ns;
     uint64_t question;    // number of the latest one
@@ -156,6 +158,7 @@ struct replica_incoming {
     struct bytes *early[REPLICA_CHUNKS_MAX];  // by number, those not taken in yet
     bool early_brief[REPLICA_CHUNKS_MAX];     // it is one in brief
     uint64_t early_size;
+    uint64_t announced;   // number of the latest chunk that ingest_ahead took
     bool brief;           // what this replica holds may be some of it
     uint64_t whole;       // number of a chunk that differs from that
     bool staged;          // the state stays as it is while INGESTING
@@ -167,19 +170,15 @@ struct replica_incoming {
     uint64_t sequence;  // of the persist that INSTALLED waits for
 };
 
-// Returns when the loop may work on the next chunk, after one that was due at due_ns and took from
-// begun_ns to now_ns. Other work gets as much time as chunks, in bursts of some milliseconds.
-static inline uint64_t replica__chunk_due(uint64_t due_ns, uint64_t begun_ns, uint64_t now_ns) {
-    enum { BURST_NS = 8000000, COST_NS_MIN = 500000 };
-    const uint64_t cost_ns = 2 * (now_ns - begun_ns);
-    if (due_ns + BURST_NS < begun_ns) { due_ns = begun_ns - BURST_NS; }
-    return due_ns + (cost_ns > COST_NS_MIN ? cost_ns : COST_NS_MIN);
-}
-
 static inline uint32_t replica__chunk_size(const struct replica_table *table) {
     const uint32_t size = table->config.snapshot_chunk_size;
     return size == 0 ? REPLICA_CHUNK_SIZE : size;
 }
+
+// replica_snapshot_pace.c
+// Returns when the loop may work on the next chunk of a transfer, after one that was due at due_ns
+// and took from begun_ns until now.
+uint64_t replica__chunk_due(struct replica_table *table, uint64_t due_ns, uint64_t begun_ns);
 
 // replica_snapshot_wire.c
 // Both append a checksum over all of the message.

@@ -29,8 +29,8 @@
 // being rebuilt loses no more than that replica's reads. What is durable of the state is told by
 // the state machine alone; this file remembers nothing across a restart.
 //
-// Taking in a chunk writes to the store on the loop that serves all shards. So a transfer takes
-// milliseconds of a turn, and the loop gets as much time for everything else; and none
+// Taking in a chunk writes to the store on the loop that serves all shards. So transfers get
+// a share of its time (replica_snapshot_pace.c); and none
 // is taken in while the store would make the writer wait (state_machine.ingest_ready): what this
 // node applies for its other shards would wait behind it. What came meanwhile stays in memory, at
 // most a window of chunks; only what was taken in is acknowledged. One chunk a turn was too little:
@@ -38,6 +38,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
@@ -139,7 +140,7 @@ static void answer_state(const struct replica_incoming *in) {
     if (in->state == REPLICA_INCOMING_INGESTING) {
         reply.answer = REPLICA_SNAPSHOT_TAKE;
         reply.next = in->next;
-        if (env_has_version(self->table->config.env, CLUSTER_VERSION_14)) {
+        if (env_has_version(self->table->config.env, CLUSTER_VERSION_SNAPSHOT_STREAMS)) {
             reply.window = window_of(in);
         }
         if (in->brief) { reply.index = REPLICA_SNAPSHOT_BRIEFS; }
@@ -364,12 +365,28 @@ static struct bytes **wanted_chunk(struct replica_incoming *in) {
     return &in->early[in->next % REPLICA_CHUNKS_MAX];
 }
 
+// Announces the whole chunks that follow without a gap, from the wanted one on.
+static void announce(struct replica_incoming *in) {
+    const struct state_machine *machine = in->replica->machine;
+    if (machine->ingest_ahead == NULL) { return; }
+    for (uint64_t number = max_u64(in->next, in->announced + 1);
+         number - in->next < REPLICA_CHUNKS_MAX; number++) {
+        struct bytes *chunk = in->early[number % REPLICA_CHUNKS_MAX];
+        if (chunk == NULL || in->early_brief[number % REPLICA_CHUNKS_MAX] ||
+            !machine->ingest_ahead(machine->ctx, in->replica->descriptor.id, chunk)) {
+            return;
+        }
+        in->announced = number;
+    }
+}
+
 static enum status take_chunk(struct replica_incoming *in) {
     const struct replica *self = in->replica;
     // The stage holds what differs from one state: over another one it would make a mixture.
     if (self->applied != in->kept && !MUTANT(STAGE_OVER_LATER_STATE)) {
         return STATUS_FAILED_PRECONDITION;
     }
+    announce(in);
     struct bytes *chunk = *wanted_chunk(in);
     bool taken = true;
     enum status st =
@@ -430,7 +447,7 @@ static bool take_next(struct replica_incoming *in) {
     }
     replica__touch_machine(self->table, machine);
     replica__mark_dirty(self);
-    in->take_at_ns = replica__chunk_due(in->take_at_ns, now, replica__now(self));
+    in->take_at_ns = replica__chunk_due(self->table, in->take_at_ns, now);
     return true;
 }
 

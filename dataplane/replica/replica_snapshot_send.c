@@ -425,6 +425,10 @@ static bool make_chunk(struct replica_outgoing *out) {
     bool last = false;
     buf_reset(buf);
     const uint32_t size = replica__chunk_size(out->replica->table);
+    out->compresses =
+        machine->export_compress != NULL &&
+        env_has_version(out->replica->table->config.env, CLUSTER_VERSION_SNAPSHOT_STREAMS);
+    if (out->compresses) { machine->export_compress(machine->ctx, out->export); }
     enum status st = machine->export_next(machine->ctx, out->export, size, buf, &last);
     if (st == STATUS_NOT_CACHED) {
         out->due_ns = replica__now(out->replica) + UNREAD_NS;
@@ -490,7 +494,7 @@ static bool read_ahead(struct replica_outgoing *out) {
         return false;
     }
     if (!make_chunk(out)) { return false; }
-    out->read_at_ns = replica__chunk_due(out->read_at_ns, now, replica__now(out->replica));
+    out->read_at_ns = replica__chunk_due(out->replica->table, out->read_at_ns, now);
     return true;
 }
 
@@ -689,6 +693,8 @@ static enum status on_take(struct replica_outgoing *out, uint64_t next, uint64_t
         struct bytes **chunk = &out->chunks[out->acked % REPLICA_CHUNKS_MAX];
         out->flying -= (*chunk)->size;
         out->bytes += (*chunk)->size;
+        out->content +=
+            max_u64((*chunk)->size, out->compresses ? replica__chunk_size(out->replica->table) : 0);
         metric_add(metric_of(METRIC_snapshot_bytes_total, "out", NULL), (*chunk)->size);
         bytes_unref(*chunk);
         *chunk = NULL;

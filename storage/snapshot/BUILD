@@ -7,12 +7,16 @@ lightcone_cc_library(
         "*.c",
         "*_internal.h",
     ]),
-    hdrs = ["snapshot.h"],
+    hdrs = [
+        "snapshot.h",
+        "snapshot_compress.h",
+    ],
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/port",
+        "//deploy/bazel/sys:zstd",
         "//storage/engine",
         "//storage/mvcc",
     ],

@@ -6,7 +6,8 @@
 //             receiver's own spans and stage; a stream counts as complete only when every record of
 //             it was taken or found, in order, and of one export, and the spans hold nothing else.
 // Ownership:  exports and ingests borrow the engine; spans and meta are copied.
-// Thread:     an export or ingest is used by one thread at a time; only the shard loop writes.
+// Thread:     an export or ingest is used by one thread at a time, except for
+//             snapshot_ingest_write; only the shard loop writes.
 // See:        storage/snapshot/README.md; tests/unit/storage/snapshot/snapshot_test.c
 #pragma once
 
@@ -51,6 +52,8 @@ struct state_export *snapshot_export_open_with(const struct snapshot_range *rang
 void snapshot_export_set_gc(struct state_export *self, struct hlc_ts gc);
 // Likewise leaves out records without a value, which a cursor shows in place of a long gap.
 void snapshot_export_skip_empty(struct state_export *self);
+// Compresses the chunks from the next one on. Receivers need cluster version 14.
+void snapshot_export_compress(struct state_export *self);
 // As state_machine.export_next. STATUS_RESOURCE_EXHAUSTED when the buffer may not grow as needed:
 // the same chunk may be asked for again. After an error of the store, or the last chunk, close.
 NODISCARD enum status snapshot_export_next(struct state_export *self, uint32_t size_max,
@@ -114,9 +117,12 @@ void snapshot_ingest_ignore_from(struct snapshot_ingest *self, uint32_t span, st
 // the chunk was written, and this ingest takes no other. STATUS_NOT_SUPPORTED: of a newer format;
 // STATUS_NO_SPACE, STATUS_IO from the store: likewise.
 NODISCARD enum status snapshot_ingest_chunk(struct snapshot_ingest *self, struct slice chunk);
-// Its two steps. The first only reads the store, and the second follows if that succeeds.
-NODISCARD enum status snapshot_ingest_compare(struct snapshot_ingest *self, struct slice chunk);
-NODISCARD enum status snapshot_ingest_write(struct snapshot_ingest *self);
+// Its two steps. The first only reads the store, and fills an empty batch. If it succeeds, the
+// second writes that batch: in order, and perhaps while another thread compares later chunks.
+NODISCARD enum status snapshot_ingest_compare(struct snapshot_ingest *self, struct slice chunk,
+                                              struct engine_batch *batch);
+NODISCARD enum status snapshot_ingest_write(struct snapshot_ingest *self,
+                                            struct engine_batch *batch);
 // The next chunk in brief, as state_machine.ingest_brief.
 NODISCARD enum status snapshot_ingest_brief(struct snapshot_ingest *self, struct slice brief,
                                             enum state_brief *out);

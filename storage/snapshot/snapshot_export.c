@@ -26,6 +26,7 @@ struct state_export {
     uint64_t sum;
     bool ended;
     bool skips_empty;
+    bool compresses;
     struct mvcc_sieve sieve;
     // The last record of the latest chunk: its key lies in payload, before end_at.
     uint32_t end_span;
@@ -92,6 +93,10 @@ void snapshot_export_set_gc(struct state_export *self, struct hlc_ts gc) {
 
 void snapshot_export_skip_empty(struct state_export *self) {
     self->skips_empty = true;
+}
+
+void snapshot_export_compress(struct state_export *self) {
+    self->compresses = true;
 }
 
 void snapshot_export_close(struct state_export *self) {
@@ -204,6 +209,7 @@ enum status snapshot_export_next(struct state_export *self, uint32_t size_max, s
         ASSERT(!self->ended);
         const enum status st = build(self, size_max);
         if (st != STATUS_OK) { return st; }
+        if (self->compresses) { snapshot__compress(&self->chunk, self->kind); }
     }
     const enum status st = buf_append(out, buf_slice(&self->chunk));
     if (st != STATUS_OK) { return st; }

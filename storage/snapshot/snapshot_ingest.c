@@ -15,6 +15,9 @@
 // there; the sum over the records that lie here, carried on from the same sum, is equal only when
 // they are the same. That is why a transfer that goes on under another leader still shows one
 // moment: the new leader's.
+//
+// A chunk can be compared before those in front of it are written, since their stretches differ.
+// The exception, a removal of the whole rest of a span, is remembered in `cleared`.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -33,7 +36,6 @@ struct snapshot_ingest {
     bool cleared[SNAPSHOT_SPANS_MAX];  // see snapshot__stock
     uint8_t kind;
     bool on_empty;
-    bool is_last;                 // the chunk in the batch
     struct snapshot_stage stage;  // without an engine: none
     enum phase phase;
     uint32_t number;  // of the next chunk
@@ -42,6 +44,10 @@ struct snapshot_ingest {
     uint32_t last_span;   // of the last record
     struct buf last_key;  // likewise
     struct buf meta;
+    uint32_t compared_count;  // of whole chunks
+    // Only snapshot_ingest_write changes these, and it reads nothing that a comparison changes.
+    uint32_t written_count;
+    bool write_failed;
 };
 
 struct snapshot_ingest *snapshot_ingest_create(const struct snapshot_range *range,
@@ -103,7 +109,7 @@ enum status snapshot_ingest_on_stage(struct snapshot_ingest *self,
 }
 
 bool snapshot_ingest_is_complete(const struct snapshot_ingest *self) {
-    return self->phase == COMPLETE;
+    return self->phase == COMPLETE && self->written_count == self->compared_count;
 }
 
 struct slice snapshot_ingest_meta(const struct snapshot_ingest *self) {
@@ -206,41 +212,67 @@ static enum status open_payload(struct snapshot_ingest *self, struct slice seale
     return take_head(self, r);
 }
 
-static enum status take_chunk(struct snapshot_ingest *self, struct slice chunk, bool *out_last) {
+static enum status take_plain(struct snapshot_ingest *self, struct slice chunk,
+                              struct engine_batch *batch, bool *out_last) {
     struct codec_reader r;
     struct snapshot__stock stock;
     enum status st = open_payload(self, chunk, self->kind, &r);
     if (st != STATUS_OK) { return st; }
-    stock_open(&stock, self, self->batch);
+    stock_open(&stock, self, batch);
     st = take_body(self, &stock, &r, out_last);
     snapshot__stock_close(&stock);
     return st;
 }
 
-enum status snapshot_ingest_compare(struct snapshot_ingest *self, struct slice chunk) {
-    const bool has_ended = self->phase == COMPLETE || self->phase == FAILED;
-    const enum status st = has_ended ? STATUS_CORRUPT : take_chunk(self, chunk, &self->is_last);
-    if (st != STATUS_OK) {
-        engine_batch_clear(self->batch);
-        self->phase = FAILED;
+static enum status take_chunk(struct snapshot_ingest *self, struct slice chunk,
+                              struct engine_batch *batch, bool *out_last) {
+    if (chunk.size == 0 || chunk.data[0] != SNAPSHOT_VERSION_COMPRESSED) {
+        return take_plain(self, chunk, batch, out_last);
     }
+    uint8_t version = 0;
+    uint8_t kind = 0;
+    struct slice payload;
+    struct buf plain;
+    buf_init(&plain, SNAPSHOT_EXPANDED_SIZE_MAX);
+    enum status st = codec_open(chunk, SNAPSHOT_VERSION_COMPRESSED, &version, &kind, &payload);
+    if (st == STATUS_OK) {
+        st = kind == self->kind ? snapshot__expand(payload, &plain) : STATUS_CORRUPT;
+    }
+    if (st == STATUS_OK) { st = take_plain(self, buf_slice(&plain), batch, out_last); }
+    buf_deinit(&plain);
     return st;
 }
 
-enum status snapshot_ingest_write(struct snapshot_ingest *self) {
-    ASSERT(self->phase == EXPECTS_FIRST || self->phase == EXPECTS_MORE);
-    const enum status st = engine_batch_count(self->batch) > 0
-                               ? engine_write(self->engine, self->batch, false)
-                               : STATUS_OK;
-    engine_batch_clear(self->batch);
+enum status snapshot_ingest_compare(struct snapshot_ingest *self, struct slice chunk,
+                                    struct engine_batch *batch) {
+    const bool has_ended = self->phase == COMPLETE || self->phase == FAILED;
+    bool last = false;
+    const enum status st = has_ended ? STATUS_CORRUPT : take_chunk(self, chunk, batch, &last);
+    if (st != STATUS_OK) {
+        engine_batch_clear(batch);
+        self->phase = FAILED;
+        return st;
+    }
     self->number++;
-    self->phase = st != STATUS_OK ? FAILED : self->is_last ? COMPLETE : EXPECTS_MORE;
+    self->compared_count++;
+    self->phase = last ? COMPLETE : EXPECTS_MORE;
+    return STATUS_OK;
+}
+
+enum status snapshot_ingest_write(struct snapshot_ingest *self, struct engine_batch *batch) {
+    enum status st = self->write_failed ? STATUS_CORRUPT : STATUS_OK;
+    if (st == STATUS_OK && engine_batch_count(batch) > 0) {
+        st = engine_write(self->engine, batch, false);
+    }
+    engine_batch_clear(batch);
+    self->write_failed = st != STATUS_OK;
+    self->written_count += st == STATUS_OK;
     return st;
 }
 
 enum status snapshot_ingest_chunk(struct snapshot_ingest *self, struct slice chunk) {
-    const enum status st = snapshot_ingest_compare(self, chunk);
-    return st == STATUS_OK ? snapshot_ingest_write(self) : st;
+    const enum status st = snapshot_ingest_compare(self, chunk, self->batch);
+    return st == STATUS_OK ? snapshot_ingest_write(self, self->batch) : st;
 }
 
 // --- Chunks in brief

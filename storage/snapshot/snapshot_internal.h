@@ -17,6 +17,11 @@
 //   u8 0 (more follow) or 255 (the last chunk)
 //   the last: u64 count of all records | u64 their sum
 //
+// A compressed chunk is an envelope of version 2 around all of that, so that the inner checksum
+// covers the codec as well:
+//
+//   u32 size of the chunk | zstd frame
+//
 // The same chunk in brief, in an envelope of its own kind: what tells whether a store holds just
 // these records between the end of the chunk before and the last of them.
 //
@@ -27,6 +32,8 @@
 enum {
     SNAPSHOT_BRIEF = 0x80,  // added to the kind
     SNAPSHOT_VERSION = 1,
+    SNAPSHOT_VERSION_COMPRESSED = 2,
+    SNAPSHOT_EXPANDED_SIZE_MAX = 18 << 20,  // the largest chunk that replicas send
     SNAPSHOT_CHUNK_ENDS = 0,
     SNAPSHOT_STREAM_ENDS = 255,
 };
@@ -48,6 +55,11 @@ void snapshot__spans_init(struct snapshot__spans *self, const struct snapshot_ra
 void snapshot__spans_deinit(struct snapshot__spans *self);
 // One more record into the sum of those before it.
 uint64_t snapshot__sum(uint64_t before, uint32_t span, struct slice key, struct slice value);
+
+// Replaces a chunk with its compressed form, unless that is larger.
+void snapshot__compress(struct buf *chunk, uint8_t kind);
+// Fills an empty buffer with the chunk in the payload of a compressed one.
+NODISCARD enum status snapshot__expand(struct slice payload, struct buf *out);
 
 // --- Keys of a stage (snapshot_stage.c)
 //

@@ -265,7 +265,7 @@ static void run_snapshot(struct slice in) {
     close_fixture(&fixture);
 }
 
-static void seed_snapshot(const struct fuzz_seeds *seeds) {
+static void seed_export(const struct fuzz_seeds *seeds, bool compresses) {
     struct fixture fixture;
     struct buf buf;
     struct buf chunk;
@@ -278,13 +278,16 @@ static void seed_snapshot(const struct fuzz_seeds *seeds) {
     const struct state_machine *machine = fixture.machine;
     machine->end(machine->ctx);
     struct state_export *view = machine->export_open(machine->ctx, (struct shard_id){1});
+    if (compresses) { machine->export_compress(machine->ctx, view); }
     while (!last) {
         buf_reset(&chunk);
-        ASSERT(machine->export_next(machine->ctx, view, 64, &chunk, &last) == STATUS_OK);
+        ASSERT(machine->export_next(machine->ctx, view, compresses ? 1024 : 64, &chunk, &last) ==
+               STATUS_OK);
         uint8_t version = 0;
         uint8_t kind = 0;
         struct slice payload;
         ASSERT(codec_open(buf_slice(&chunk), UINT8_MAX, &version, &kind, &payload) == STATUS_OK);
+        ASSERT(buf.size > 0 || version == 1 + compresses);
         struct codec_writer w;
         codec_writer_init(&w, &buf);
         codec_put_varint(&w, payload.size + 2);
@@ -297,6 +300,11 @@ static void seed_snapshot(const struct fuzz_seeds *seeds) {
     buf_deinit(&chunk);
     buf_deinit(&buf);
     close_fixture(&fixture);
+}
+
+static void seed_snapshot(const struct fuzz_seeds *seeds) {
+    seed_export(seeds, false);
+    seed_export(seeds, true);
 }
 
 // --- The catalogue: commands of its log, and that its delta makes an equal one ---

@@ -70,7 +70,7 @@ THIRD_PARTY = [
     ("gnutls/", ["api/etcd"]),
     ("curl/", ["api/tools/send/sink", "api/toolkit/store", "tests"]),
     ("librdkafka/", ["api/tools/send/sink", "tests"]),
-    ("zstd.h", ["api/toolkit/store"]),
+    ("zstd.h", ["api/toolkit/store", "storage/snapshot"]),
     ("expat.h", ["api/toolkit/store"]),
     ("sqlite3.h", ["api/tools/query", "tests/unit/api/tools"]),
     ("histedit.h", ["api/cli/shell"]),

@@ -243,6 +243,7 @@ lightcone_cc_library(
         "scenarios.c",
         "sectors.c",
         "shard_merges.c",
+        "snapshots.c",
         "splits.c",
         "steward.c",
         "store_writer.c",
@@ -307,6 +308,7 @@ lightcone_cc_library(
         "scenarios.h",
         "sectors.h",
         "shard_merges.h",
+        "snapshots.h",
         "splits.h",
         "steward.h",
         "store_writer.h",
@@ -338,6 +340,7 @@ lightcone_cc_library(
         "//dataplane/port",
         "//storage/engine:write_buffer",
         "//storage/raftlog",
+        "//storage/snapshot",
         "//tests/lib:mvcc_checks",
         "//tests/lib:receiver",
         "//tests/lib:violations",
@@ -765,6 +768,20 @@ lightcone_cc_test(
     name = "catchup_test",
     size = "medium",
     srcs = ["catchup_test.c"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//dataplane/replica",
+    ],
+)
+
+lightcone_cc_test(
+    name = "snapshot_upgrade_test",
+    size = "small",
+    srcs = ["snapshot_upgrade_test.c"],
     deps = [
         ":fleet",
         "//controlplane/catalog",

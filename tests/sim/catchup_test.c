@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Node 3 lags while node 1 leads, and its writers never pause.
 #include "controlplane/catalog/catalog.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"
@@ -177,7 +178,10 @@ static void on_done(struct replica_proposal *self, const struct replica_proposal
 }
 
 static void propose(uint32_t shard, size_t size) {
-    static const uint8_t value[VALUE];
+    static uint64_t value[VALUE / sizeof(uint64_t)];  // random, so that snapshots do not shrink
+    for (size_t i = 0; i < size / sizeof(value[0]) && !scene.repeats; i++) {
+        value[i] = hash64_u64(fleet->txn_count * VALUE + i);
+    }
     const struct command_mutation put = {
         .kind = COMMAND_PUT, .key = key_of(shard), .value = slice_make(value, size)};
     struct command_commit commit = {.mutation_count = 1, .mutations = &put};

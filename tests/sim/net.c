@@ -9,6 +9,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "tests/sim/recording.h"
+#include "tests/sim/snapshots.h"
 #include "tests/sim/world.h"
 
 #include <inttypes.h>
@@ -175,6 +176,7 @@ static void fire(struct sim_world *world, struct sim_event *event) {
         world->net.lost++;
     } else {
         sim_checks_back(&world->checks, to);
+        sim_snapshots_check_message(to, self->type, bytes_slice(self->body));
         const uint64_t erased = erasures(self);
         sim_workers_enter_loop(to);
         enum status st = node_core_on_message(to->core, self->from_id, self->type, self->body,

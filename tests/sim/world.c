@@ -15,6 +15,7 @@
 #include "tests/sim/quorums.h"
 #include "tests/sim/recording.h"
 #include "tests/sim/replay.h"
+#include "tests/sim/snapshots.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -703,6 +704,7 @@ void sim_run(const struct sim_plan *plan, bool echo, struct sim_recording *recor
              struct sim_result *out) {
     struct sim_world *self = mem_alloc(sizeof(*self));
     *out = (struct sim_result){0};
+    sim_snapshots_set_codec();
     world_init(self, plan, echo);
     sim_record_start(self, recording);
     bootstrap(self);

@@ -258,14 +258,8 @@ void apply__erase(struct apply *self, struct slice start, struct slice end);
 struct apply_ingest {
     struct job job;  // first
     bool running;
-    bool ready;          // the job has a result that has not been collected
-    struct bytes *copy;  // of the chunk, from the first call for it to the last; may be NULL
     // The job's, while it runs:
     struct snapshot_ingest *stream;
-    struct slice chunk;
-    bool is_brief;
-    enum status status;
-    enum state_brief verdict;
     struct apply_ingested seen;
 };
 

@@ -432,7 +432,8 @@ static bool is_complete(struct apply_shard *shard, struct hlc_ts *out_timestamp,
                         struct command_held *out_held) {
     const struct apply_horizon *used = &shard->garbage.used;
     *out_held = (struct command_held){0};
-    if (shard->ingest == NULL || !snapshot_ingest_is_complete(shard->ingest->stream) ||
+    if (shard->ingest == NULL || shard->ingest->running ||
+        !snapshot_ingest_is_complete(shard->ingest->stream) ||
         meta_decode(snapshot_ingest_meta(shard->ingest->stream), out_timestamp, out_held) !=
             STATUS_OK) {
         MARK("apply.snapshot_incomplete");

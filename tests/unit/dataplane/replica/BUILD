@@ -168,6 +168,13 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "replica_snapshot_pace_test",
+    size = "small",
+    srcs = ["replica_snapshot_pace_test.c"],
+    deps = ["//dataplane/replica"],
+)
+
+lightcone_cc_test(
     name = "replica_window_test",
     size = "small",
     srcs = ["replica_window_test.c"],

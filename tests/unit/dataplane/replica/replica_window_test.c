@@ -105,7 +105,7 @@ static void finish(uint64_t receiver_budget) {
 }
 
 TEST(test_a_sender_keeps_to_the_window_of_the_receiver) {
-    const uint64_t budgets[] = {1, SMALL_BUDGET, SMALL_BUDGET + 1, 20 * SMALL_BUDGET};
+    const uint64_t budgets[] = {1, SMALL_BUDGET, SMALL_BUDGET + 1, UINT64_C(20) * SMALL_BUDGET};
     for (size_t i = 0; i < sizeof(budgets) / sizeof(budgets[0]); i++) {
         start(CLUSTER_VERSION_14, budgets[i]);
         assert_true(world_run_until(world, 5000, has_ingested));
@@ -116,11 +116,11 @@ TEST(test_a_sender_keeps_to_the_window_of_the_receiver) {
 }
 
 TEST(test_reordered_chunks_fit_the_window) {
-    start(CLUSTER_VERSION_14, 4 * SMALL_BUDGET);
+    start(CLUSTER_VERSION_14, UINT64_C(4) * SMALL_BUDGET);
     world->delay_ns_max = 10000000;
     assert_true(world_run_until(world, 10000, has_ingested));
     assert_int_equal(mark_count("replica.snapshot.chunk_dropped"), 0);
-    finish(4 * SMALL_BUDGET);
+    finish(UINT64_C(4) * SMALL_BUDGET);
 }
 
 TEST(test_a_sender_infers_a_window_that_it_is_not_told) {

@@ -23,3 +23,15 @@ lightcone_cc_test(
         "//tests/sim/disk",
     ],
 )
+
+lightcone_cc_test(
+    name = "snapshot_compress_test",
+    size = "small",
+    srcs = ["snapshot_compress_test.c"],
+    deps = [
+        "//dataplane/base",
+        "//dataplane/codec",
+        "//storage/snapshot",
+        "//tests/sim/disk",
+    ],
+)

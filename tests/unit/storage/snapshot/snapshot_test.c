@@ -403,7 +403,7 @@ static void test_snapshot_other_format_is_refused(void **state) {
     struct forged forged;
     forge(&forged, 0, SPAN_COUNT);
     codec_put_u8(&forged.w, 0);
-    assert_forged(f, &forged, 2, KIND, STATUS_NOT_SUPPORTED);
+    assert_forged(f, &forged, 3, KIND, STATUS_NOT_SUPPORTED);
     forge(&forged, 0, SPAN_COUNT);
     codec_put_u8(&forged.w, 0);
     assert_forged(f, &forged, 0, KIND, STATUS_CORRUPT);

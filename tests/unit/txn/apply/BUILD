@@ -79,6 +79,15 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "apply_stream_test",
+    srcs = ["apply_stream_test.c"],
+    deps = [
+        ":apply_fixture",
+        "//tests/lib:fake_jobs",
+    ],
+)
+
+lightcone_cc_test(
     name = "apply_effect_test",
     srcs = ["apply_effect_test.c"],
     deps = [

@@ -72,7 +72,7 @@ static void export_all(struct buf *out) {
     struct state_export *export = m->export_open(m->ctx, ONE);
     buf_init(out, 1 << 20);
     for (bool last = false; !last;) {
-        const enum status st = m->export_next(m->ctx, export, 500, out, &last);
+        const enum status st = m->export_next(m->ctx, export, 20, out, &last);
         fake_jobs_finish(&jobs);  // the next chunk must not change this one's brief
         if (st == STATUS_NOT_CACHED) { continue; }
         assert_int_equal(st, STATUS_OK);
