@@ -294,7 +294,7 @@ class Cluster:
         return self.node_ids()[chance.choice(leaders)]
 
 
-def table_megabytes(node: Node) -> int:
+def table_bytes(node: Node) -> int:
     """Returns the size of the tables and blobs of the node's data store."""
     total = 0
     for path in (node.data / "data").iterdir():
@@ -302,7 +302,11 @@ def table_megabytes(node: Node) -> int:
             total += path.stat().st_size if path.suffix in (".sst", ".blob") else 0
         except FileNotFoundError:
             pass  # a compaction has removed it
-    return total >> 20
+    return total
+
+
+def table_megabytes(node: Node) -> int:
+    return table_bytes(node) >> 20
 
 
 def put_request(keyspace, key, value, **more):

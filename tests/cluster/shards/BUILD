@@ -17,6 +17,10 @@ cluster_suite(
             "TransactionTest",
         ],
         "shard_merge_command_test": ["ShardMergeCommandTest.test_a_blocked_merge_is_shown_and_canceled"],
+        "snapshot_size_test": [
+            "SnapshotSizeTest.test_highly_compressible_values",
+            "SnapshotSizeTest.test_incompressible_values",
+        ],
         "split_test": ["SplitTest.test_kills_and_moves_lose_nothing"],
     },
 )
