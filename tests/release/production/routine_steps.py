@@ -171,7 +171,7 @@ def rolling_restart(site: Deployment) -> None:
         site.app.advance()
     site.release(*units)
     host.run("systemctl", "stop", "lightcone.target")
-    assert {site.state(it, "ActiveState") for it in units} == {"inactive"}
+    until("the nodes to stop", lambda: {site.state(it, "ActiveState") for it in units} == {"inactive"})
     host.run("systemctl", "start", "lightcone.target")
     site.supervise(*units)
     site.wait_healthy()
