@@ -198,8 +198,8 @@ def add(options: argparse.Namespace, goals: Goals) -> None:
                            on_interval=lambda count: cluster.add_spares() if count == lead_count else None)
     last = last_minute(intervals[lead_count:], options)
     goals.check("rate in the last minute, relative to a keyspace split in advance", mean_rate(last) / best, low=SHARE_MIN)
-    share = statistics.mean(statistics.mean(interval.busy[old_count:]) / statistics.mean(interval.busy) for interval in last)
-    goals.check("work of a new node, relative to the mean", share, low=SHARE_MIN)
+    new, mean = (sum(statistics.mean(interval.busy[first:]) for interval in last) for first in (old_count, 0))
+    goals.check("work of a new node, relative to the mean", new / mean if mean > 0 else 0, low=SHARE_MIN)
     check_moves(goals, intervals)
 
 
@@ -217,6 +217,7 @@ def harm(options: argparse.Namespace, goals: Goals) -> None:
             runs = [pool.submit(follow, cluster, options, load, f"{name}, splits {state:3} ") for cluster, state in ((on, "on"), (off, "off"))]
             with_splits, without = (run.result() for run in runs)
         goals.check(f"{name}: rate relative to splits=off", mean_rate(with_splits) / mean_rate(without), low=UNHARMED_MIN)
+        goals.check(f"{name}: busiest loop with splits=off", statistics.median(max(interval.busy) for interval in without), low=SATURATED_MIN)
         goals.check(f"{name}: failed requests", sum(interval.errors for interval in with_splits + without), high=0)
 
 

@@ -4,6 +4,7 @@ import contextlib
 import io
 import time
 import unittest
+from unittest import mock
 
 import saturated
 from saturated import Goals, Interval
@@ -69,8 +70,9 @@ class Modes(unittest.TestCase):
         self.assertEqual(output.count(" 1 shards on  3 nodes, led by  1, 0 moving"), 3, output)
         self.assertEqual(code, int("MISSED" in output))
 
-    def test_nodes_that_have_just_joined_miss_their_share(self):
-        code, output = run("add", "--nodes=6", *self.SHORT)
+    def test_a_missed_goal_fails_the_run(self):
+        with mock.patch.object(saturated, "SHARE_MIN", 3):  # half of the nodes can do at most twice the mean work
+            code, output = run("add", "--nodes=6", *self.SHORT)
         self.assertIn("MISSED work of a new node", output)
         self.assertEqual(code, 1)
 
