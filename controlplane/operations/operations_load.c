@@ -216,7 +216,7 @@ void operations__inherit_load(struct operations *self, const struct shard_descri
 // --- Queries
 
 bool operations__has_load_moves(const struct operations *self) {
-    return catalog_cluster_version(self->catalog) >= CLUSTER_VERSION_14;
+    return catalog_cluster_version(self->catalog) >= CLUSTER_VERSION_LOAD_MOVES;
 }
 
 const char *operations_obstacle_name(enum operations_obstacle obstacle) {

@@ -19,6 +19,7 @@ enum cluster_version {
     // and the next release deletes those gates and raises CLUSTER_VERSION_MIN.
     CLUSTER_VERSION_REQUEST_IDS = CLUSTER_VERSION_14,    // a transaction ID names one request
     CLUSTER_VERSION_RECEIPT_KEYS = CLUSTER_VERSION_14,   // receipts keep more of their keys
+    CLUSTER_VERSION_LOAD_MOVES = CLUSTER_VERSION_14,     // heartbeats carry moves and due splits
     CLUSTER_VERSION_HOST_DOMAINS = CLUSTER_VERSION_14,   // a host is a failure domain
     CLUSTER_VERSION_LARGE_DELETES = CLUSTER_VERSION_14,  // of ranges, in record keyspaces
     CLUSTER_VERSION_MOD_REVISIONS = CLUSTER_VERSION_14,  // a record can keep an imported one
