@@ -254,7 +254,7 @@ static void set_common_options(const struct rocksdb_engine *self, rocksdb_option
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
     rocksdb_options_set_write_buffer_size(options, self->write_buffer_size);
     rocksdb_options_set_max_write_buffer_number(options, ROCKSDB_WRITE_BUFFERS_MAX);
-    // When one of several flushes fails, RocksDB 7.8 deletes the files of the others (its PR 11865).
+    // When one of several flushes fails, RocksDB 7.8 deletes the others' files (its PR 11865).
     rocksdb_options_set_max_background_flushes(options, 1);
     rocksdb_options_set_bytes_per_sync(options, 1 << 20);
     rocksdb_options_set_info_log_level(options, INFO_LOG_LEVEL_WARN);
