@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Makes each call of the schema at one node of a cluster that is cut in two, and names the result in the words of docs/reference/partitions.md."""
 import dataclasses
+import json
 import os
 import threading
 from collections.abc import Callable, Iterator
@@ -134,7 +135,33 @@ def observe(side: Side) -> str:
         stream.cancel()
 
 
+def put_document(node: Node, collection: str, value: str, timeout: float) -> Any:
+    write = {"collection": collection, "key": {"text": "ann"}, "put": json.dumps({"state": value})}
+    return node.data_service.DocWrite(pb.DocWriteRequest(keyspace="notes", writes=[write], txn_id=generated_id()), timeout=timeout)
+
+
+def collection_call(side: Side, method: str, mode: str) -> str:
+    """Each side changes a collection of its own, so that `people` stays as it is."""
+    own = f"own{side.node.number}"
+    people = {"keyspace": "notes", "collection": "people"}
+    if method in ("DocGet", "DocFind"):
+        keys = {"keys": [{"text": "ann"}]} if method == "DocGet" else {}
+        response = side.call("Data", method, consistency="CONSISTENCY_" + mode.strip("`"), **people, **keys)
+        return "/".join(json.loads(document.json)["state"] for document in response.documents if document.json)
+    if method == "DocWrite":
+        response = put_document(side.node, own, "new", side.timeout)
+        return "works" if response.timestamp else str(response)
+    if method == "IndexChange":
+        index = {"name": "by_state", "fields": [{"path": "state", "type": "string"}]}
+        response = side.call("Data", method, keyspace="notes", collection=own, create=index)
+        return "works" if response.changed else str(response)
+    response = side.call("Data", method, **people)
+    return str(response) if (response.indexes if method == "IndexList" else response.problems) else "works"
+
+
 def data_or_outbox(side: Side, method: str, mode: str) -> str:
+    if method.startswith(("Doc", "Index")):
+        return collection_call(side, method, mode)
     if mode.split(",")[0].isupper():
         return read(side, method, mode)
     if "shard" in mode:

@@ -63,6 +63,9 @@ class PartitionTest(unittest.TestCase):
             token = one.admin.TokenCreate(pb.TokenCreateRequest(user="carl"), timeout=PATIENCE_S).token.id
             [shop] = [it.id for it in one.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=PATIENCE_S).keyspaces if it.name == "shop"]
             before = write(one, b"old", calls.KEYS)
+            calls.put_document(one, "people", "old", PATIENCE_S)
+            early = calls.Side(three, before, before, shop, token, PATIENCE_S)
+            wait(lambda: calls.collection_call(early, "DocGet", "ANY") == "old", PATIENCE_S, "the old document at node 3")
 
             def has_closed(shard):
                 get(one, "shop", calls.KEYS[shard - 16], PATIENCE_S)  # wakes an idle shard
@@ -75,6 +78,7 @@ class PartitionTest(unittest.TestCase):
             cut_off_node_3(net)
             wait(lambda: status(three).away == [1, 2] and status(one).away == [3] and status(one).leaderless == [20], PATIENCE_S, "two sides")
             after = write(one, b"newest", [*calls.KEYS, calls.ADDED], pb.Mutation(emit=pb.Effect(topic="mail", key=b"alice", payload=b"newest")))
+            calls.put_document(one, "people", "newest", PATIENCE_S)
 
             # The calls of the small side wait together. Those of the large side change what the next ones find, so they take turns.
             self.assertEqual(faults_of(calls.Side(three, before, after, shop, token, PATIENCE_S), 1, 200), [])
