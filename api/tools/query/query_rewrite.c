@@ -44,7 +44,9 @@ struct rewriter {
     struct marks *marks;
     bool has_changed;
     bool guards_comparisons;  // integer keys have no affinity
-    uint32_t guarded_depth;   // from which on result columns may meet such keys
+    bool guards_subqueries;   // whose result columns may meet such keys
+    bool guards_rows;         // which EXCEPT or INTERSECT compares
+    uint64_t key_positions;   // the result columns that may be keys, as one bit each
 };
 
 static void wrap(struct rewriter *self, const struct operand *operand, const char *function) {
@@ -137,7 +139,7 @@ static bool read_operand(const struct query *query, const struct query_token *st
     } else if (query__token_is(it, "(")) {
         it = skip_parentheses(it);
     } else if ((it->kind != QUERY_TOKEN_WORD && it->kind != QUERY_TOKEN_NAME) ||
-               precedes_expression(it) || query__token_is(it, "ALL")) {
+               precedes_expression(it) || QUERY_TOKEN_IN(it, "ALL", "FROM", "VALUES")) {
         return false;
     } else if (query__token_is(it + 1, "(")) {
         it = skip_parentheses(it + 1);
@@ -352,8 +354,12 @@ static bool read_expression(const struct query *query, const struct query_token 
             return false;
         }
         if (it != start) { *out = (struct operand){start, out->end, ROLE_OTHER}; }
+        while (QUERY_TOKEN_IN(out->end, "FILTER", "OVER") && out->end[1].kind != QUERY_TOKEN_END) {
+            it = out->end + 1;
+            out->end = query__token_is(it, "(") ? skip_parentheses(it) : it + 1;
+        }
         it = out->end;
-        while (QUERY_TOKEN_IN(it, "|", "+", "-", "*", "/", "%", "&")) {
+        while (QUERY_TOKEN_IN(it, "|", "+", "-", "*", "/", "%", "&", "->", "->>")) {
             it++;
         }
         if (it == out->end) { return true; }
@@ -442,20 +448,35 @@ static bool may_miss_key(const struct rewriter *self, const struct operand *oper
     return may_be_text(query, operand) && is_untyped_column(query, other);
 }
 
-static bool is_result_column(const struct operand *operand) {
+// Returns its position among the result columns, or -1 if it is none of them.
+static int result_position(const struct operand *operand) {
     const struct query_token *it = operand->start - 1;
     const struct query_token *end = operand->end;
     if (!QUERY_TOKEN_IN(it, ",", "SELECT", "DISTINCT") || !follows_expression(end) ||
         QUERY_TOKEN_IN(end, "IS", "IN", "NOT", "LIKE", "GLOB", "BETWEEN", "AND", "OR", "ISNULL",
                        "NOTNULL")) {
-        return false;
+        return -1;
     }
     const uint32_t depth = operand->start->depth;
+    int position = 0;
     while (it->kind != QUERY_TOKEN_END && it->depth >= depth &&
-           (it->depth > depth || !QUERY_TOKEN_IN(it, "SELECT", "FROM", "BY"))) {
+           (it->depth > depth || !QUERY_TOKEN_IN(it, "SELECT", "FROM", "BY", "VALUES"))) {
+        position += it->depth == depth && query__token_is(it, ",");
         it--;
     }
-    return query__token_is(it, "SELECT");
+    return query__token_is(it, "SELECT") ? position : -1;
+}
+
+static uint64_t bit_of(int position) {
+    return UINT64_C(1) << (position < 63 ? position : 63);
+}
+
+static bool needs_result_guard(const struct rewriter *self, const struct operand *operand) {
+    const int position = may_be_text(self->query, operand) ? result_position(operand) : -1;
+    if (position < 0) { return false; }
+    return (self->guards_subqueries && operand->start->depth > 0) ||
+           (self->guards_rows &&
+            (is_field(operand) || (self->key_positions & bit_of(position)) != 0));
 }
 
 // Keys have no affinity there (see query.c), so text that may be compared with one must not spell
@@ -463,19 +484,18 @@ static bool is_result_column(const struct operand *operand) {
 static void guard_keys(struct rewriter *self, const struct query_token *start) {
     const struct query *query = self->query;
     struct operand sides[2];
-    if ((!self->guards_comparisons && self->guarded_depth == UINT32_MAX) ||
+    if ((!self->guards_comparisons && !self->guards_rows) ||
         !read_expression(query, start, &sides[0])) {
         return;
     }
-    if (start->depth >= self->guarded_depth && may_be_text(query, &sides[0]) &&
-        is_result_column(&sides[0])) {
+    if (needs_result_guard(self, &sides[0])) {
         wrap(self, &sides[0], QUERY_NO_DIGITS);
         self->marks[sides[0].end - 1 - self->tokens].keeps_name =
             is_column(query, &sides[0]) && query__ends_result_column(sides[0].end);
     }
     if (!self->guards_comparisons) { return; }
     const struct query_token *open = skip_in(sides[0].end);
-    if (open != NULL && QUERY_TOKEN_IN(open + 1, "SELECT", "WITH")) {
+    if (open != NULL && QUERY_TOKEN_IN(open + 1, "SELECT", "WITH", "VALUES")) {
         if (may_be_text(query, &sides[0])) { wrap(self, &sides[0], QUERY_NO_DIGITS); }
     } else if (open != NULL) {
         for (const struct query_token *it = open, *end = skip_parentheses(open); it < end; it++) {
@@ -503,16 +523,39 @@ static bool compares_untyped(const struct rewriter *self, const struct query_tok
            !is_key(self, &sides[0]) && !is_key(self, &sides[1]);
 }
 
+// Notes a result column that begins here and may be a key. Returns the token after it, or NULL.
+static const struct query_token *note_key_position(struct rewriter *self,
+                                                   const struct query_token *start) {
+    struct operand operand;
+    if (query__token_is(start, "*") && QUERY_TOKEN_IN(start - 1, ",", ".", "SELECT", "DISTINCT")) {
+        self->key_positions = UINT64_MAX;
+    }
+    if (!precedes_expression(start - 1) || !read_expression(self->query, start, &operand) ||
+        !(is_key(self, &operand) || is_untyped_column(self->query, &operand))) {
+        return NULL;
+    }
+    const int position = result_position(&operand);
+    if (position < 0) { return NULL; }
+    self->key_positions |= bit_of(position);
+    return operand.end;
+}
+
 // EXCEPT and INTERSECT compare result columns without any affinity. IN and USING do so with those
 // of subqueries.
 static void choose_guards(struct rewriter *self) {
     bool names_key = false;
+    bool compares_key = false;  // a key that is only printed meets no text
     bool compares_rows = false;
+    const struct query_token *printed_end = self->tokens;
     bool compares_subquery = false;
-    self->guarded_depth = UINT32_MAX;
     if (!self->query->has_integer_table) { return; }
     for (const struct query_token *it = self->tokens + 1; it->kind != QUERY_TOKEN_END; it++) {
-        names_key |= it->kind != QUERY_TOKEN_STRING && text_is_named(it->text, "key");
+        const struct query_token *end = note_key_position(self, it);
+        if (end != NULL && it->depth == 0 && !query__token_is(end, "AS")) { printed_end = end; }
+        if (it->kind != QUERY_TOKEN_STRING && text_is_named(it->text, "key")) {
+            names_key = true;
+            compares_key |= it >= printed_end;
+        }
         compares_rows |= QUERY_TOKEN_IN(it, "EXCEPT", "INTERSECT");
         compares_subquery |=
             QUERY_TOKEN_IN(it, "USING", "NATURAL") ||
@@ -520,13 +563,9 @@ static void choose_guards(struct rewriter *self) {
              (!query__token_is(it + 1, "(") || QUERY_TOKEN_IN(it + 2, "SELECT", "WITH"))) ||
             (self->query->has_nested_compound && compares_untyped(self, it));
     }
-    if (!names_key) { return; }
-    self->guards_comparisons = self->query->has_nested_compound;
-    if (compares_rows) {
-        self->guarded_depth = 0;
-    } else if (self->guards_comparisons && compares_subquery) {
-        self->guarded_depth = 1;
-    }
+    self->guards_comparisons = compares_key && self->query->has_nested_compound;
+    self->guards_subqueries = self->guards_comparisons && compares_subquery;
+    self->guards_rows = names_key && compares_rows;
 }
 
 // --- Date functions

@@ -102,6 +102,21 @@ class CommandTest(QueryCase):
         named = "SELECT s FROM (SELECT s FROM p EXCEPT SELECT key FROM c) WHERE s IS NOT NULL AND (s, 1) IN (SELECT s, 1 FROM p)"
         self.assertEqual(self.query(named).rows, [["x"]])
 
+    def test_the_guard_of_integer_keys_leaves_other_compounds_alone(self):
+        self.index("o", "zip", {"zip": "string"})
+        self.fill("o", {1: {"zip": "0150", "n": 10, "ref": 1}, 2: {"zip": "N1", "n": 20, "ref": 1}})
+        both = "WITH u(key, total, doc) AS (SELECT key, doc->>'n', doc FROM o UNION ALL SELECT key, doc->>'n', doc FROM o) "
+        for sql, rows in [(both + "SELECT count(*) FROM u WHERE total > 12 * doc->>('$.' || 'ref')", [[2]]),
+                          (both + "SELECT DISTINCT key, total > avg(total) OVER () FROM u ORDER BY 1", [[1, 0], [2, 1]]),
+                          (both + "SELECT key FROM u GROUP BY key HAVING key < count(*) FILTER (WHERE total > 0)", [[1]]),
+                          (both + "SELECT count(*) FROM u WHERE key IN (VALUES (1), (3))", [[2]]),
+                          ("SELECT key FROM o WHERE zip IN (SELECT 'N1' UNION SELECT 'N2')", [[2]]),
+                          ("SELECT key, zip FROM o EXCEPT SELECT key, zip FROM o WHERE key = 2", [[1, "0150"]]),
+                          ("SELECT o.zip FROM o WHERE key > 0 EXCEPT SELECT 'N1' ORDER BY o.zip", [["0150"]]),
+                          ("SELECT key IS DISTINCT FROM (1 + 1) FROM o EXCEPT SELECT 0 UNION VALUES (5), (6)", [[1], [5], [6]])]:
+            with self.subTest(sql=sql):
+                self.assertEqual(self.query(sql).rows, rows)
+
     def test_formats_and_standard_input(self):
         self.index("t", "n", {"n": "int64"})
         documents = {1: {"n": 2**63 - 1, "text": 'a,"b"\n\x1b', "huge": 10**30}, "1": {"text": "=1+1"}, ("eu", 1): {"text": "[]"}}
