@@ -44,7 +44,9 @@ struct node_config_memory node_config_fit_memory(struct node_config *self, uint6
     const bool is_limited = self->memory_mb != 0 || cgroup_limit != UINT64_MAX ||
                             self->nodes_per_host > 1 || host_mb < UNLIMITED_MB_MIN;
     const uint64_t mb = min_u64(max_u64(usable_mb, MEMORY_SCALE_MB_MIN), MEMORY_SCALE_MB_MAX);
-    set_default(self, &self->cache_mb, cache_mb(usable_mb));
+    // Nor may it fill such a host: a pod without a limit sees all of its worker's memory.
+    const bool is_promised = is_limited || config__is_explicit(self, &self->nodes_per_host);
+    set_default(self, &self->cache_mb, cache_mb(is_promised ? usable_mb : mb));
     set_default(self, &self->write_buffer_mb,
                 memory_share(MEMORY_MEMTABLES, mb) * 4 / MEMTABLE_QUARTERS / MIB);
     set_default(self, &self->max_inflight_bytes, max_u64(mb / 32, PROPOSALS_MB_MIN) * MIB);

@@ -118,7 +118,7 @@ const struct config__setting CONFIG__SETTINGS[] = {
              "cores](../how-to/hardware.md#threads), from 1 to 8. `--pollers` overrides it."},
     {NUMBER("limits.cache_mb", cache_mb, 8, 1 << 20),
      .help = "Block cache size of the data store. The default applies to 2GiB of memory, and grows "
-             "by a quarter of any memory above that."},
+             "by a quarter of any more that a memory limit or `nodes_per_host` gives the node."},
     {NUMBER("limits.write_buffer_mb", write_buffer_mb, 1, 4096),
      .help = "Size of one memtable of the data store. A node holds about five when flushes fall "
              "behind."},

@@ -120,8 +120,14 @@ TEST(test_config_memory_defaults_follow_the_limit) {
     assert_int_equal(node_config_check(&config, NULL), STATUS_OK);
 }
 
+TEST(test_config_a_host_that_may_be_shared_is_not_filled) {
+    struct node_config config = parsed(BASE);
+    assert_int_equal(node_config_fit_memory(&config, UINT64_MAX, HOST_MB).limit_mb, 0);
+    assert_int_equal(config.cache_mb, 256);
+}
+
 TEST(test_config_only_the_cache_grows_with_a_large_host) {
-    const struct node_config defaults = parsed(BASE);
+    const struct node_config defaults = parsed(BASE "nodes_per_host: 1");
     struct node_config config = defaults;
     const struct node_config_memory memory = node_config_fit_memory(&config, UINT64_MAX, HOST_MB);
     assert_int_equal(memory.limit_mb, 0);
