@@ -47,5 +47,8 @@ uint64_t replica__chunk_due(struct replica_table *table, uint64_t due_ns, uint64
     const uint64_t credit_ns = UINT64_C(100) * BURST_NS / share;
     self->chunks_ns += work_ns;
     if (due_ns + credit_ns < begun_ns) { due_ns = begun_ns - credit_ns; }
-    return due_ns + max_u64(COST_NS_MIN, work_ns * transfer_count(table) * 100 / share);
+    // The time may include a stall of the whole process, which must not be multiplied.
+    enum { COST_NS_MAX = 1000000000 };
+    const uint64_t cost_ns = work_ns * transfer_count(table) * 100 / share;
+    return due_ns + max_u64(COST_NS_MIN, min_u64(cost_ns, COST_NS_MAX));
 }
