@@ -119,10 +119,11 @@ struct collection_scope *collection__scope(struct collection_plan *self, struct 
 // --- Passes
 
 bool collection__plan_exceed(struct collection_plan *self, uint64_t limit, const char *unit) {
-    self->status = collection_reject(&self->why, "TOO_MANY_ENTRIES", SLICE_EMPTY,
-                                     "with their index entries, the writes exceed the limit of "
-                                     "%" PRIu64 " %s in a commit; write fewer documents at a time",
-                                     limit, unit);
+    self->status = collection_reject(
+        &self->why, "TOO_MANY_ENTRIES", SLICE_EMPTY,
+        "with their index entries, the writes exceed the limit of "
+        "%" PRIu64 " %s in a commit; write fewer documents at a time, or drop an index",
+        limit, unit);
     self->limit = limit;
     return false;
 }
