@@ -56,6 +56,7 @@ static const struct rule LOG_TEXTS[] = {
      "address"},
     {"node.fatal", "version build_id thread pc*"},
     {"daemon.unprotected", "hook risk what_to_do"},
+    {"daemon.threads", "cores pollers readers cache_readers compactions"},
     {"daemon.reloaded", "log_level"},
     {"config.*", "setting option"},
     {"tls.loaded tls.expires tls.expired", "certificate at expires"},
@@ -78,7 +79,7 @@ static const struct rule MESSAGE_TEXTS[] = {
 };
 
 static const char SETTING_NUMBERS[] =
-    "latitude longitude dev_max_cluster_version etcd.max_txn_ops limits.* read.*";
+    "latitude longitude nodes_per_host dev_max_cluster_version etcd.max_txn_ops limits.* read.*";
 static const char SETTING_WORDS[] = "true false on off auto log";
 static const char SETTING_TEXTS[] =
     "listen.peer listen.rpc listen.http advertise.peer advertise.rpc join region zone host "
