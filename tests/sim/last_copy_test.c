@@ -342,12 +342,15 @@ TEST(test_a_remnant_delays_a_decommission) {
 // The transaction commits after node 1 has stopped.
 TEST(test_a_remnant_aborts_what_was_prepared) {
     begin();
+    // The decision must wait, or node 1 could receive it before it has applied the prepare.
+    fleet->nodes[1].deaf_to_shard = fleet->nodes[5].deaf_to_shard = RIGHT;
     prepare();
     const struct shard_id left = {LEFT};
     AWAIT(lock_table_count(apply_locks(node_core_apply(fleet->nodes[1].core), left)) > 0)
     const struct hlc_ts prepared =
         lock_table_min_prepared(apply_locks(node_core_apply(fleet->nodes[1].core), left));
     fleet->nodes[1].deaf_to_shard = LEFT;
+    fleet->nodes[5].deaf_to_shard = 0;
     fleet_run(fleet, 3 * SECOND);
     stop_node(1);
     fleet->nodes[1].deaf_to_shard = 0;
