@@ -15,7 +15,10 @@ _FORMAT = [
 lightcone_cc_library(
     name = "format",
     srcs = glob([name + ".c" for name in _FORMAT]),
-    hdrs = glob([name + ".h" for name in _FORMAT]),
+    hdrs = glob(
+        [name + ".h" for name in _FORMAT],
+        allow_empty = True,  # not every source has a header
+    ),
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
