@@ -3,10 +3,13 @@
 
 A process reserves a block of ports by binding an abstract Unix socket that is named after the block. The kernel releases it when the process ends.
 """
+import contextlib
 import itertools
 import random
 import socket
 import threading
+import time
+from collections.abc import Iterator
 
 # Below the kernel's range for outgoing connections, one of which could otherwise take the port of a node that is restarting.
 PORT_MIN, PORT_MAX = 11000, 32000
@@ -15,15 +18,29 @@ CLIENTS, PEERS, METRICS, RELAY = 0, 100, 200, 300  # offsets from the --port of 
 _reservations: list[socket.socket] = []
 
 
-def _reserve(start: int) -> bool:
+def _bind(name: str) -> socket.socket | None:
     reservation = socket.socket(socket.AF_UNIX)
     try:
-        reservation.bind(f"\0lightcone-test-ports-{start}")
+        reservation.bind(f"\0lightcone-test-{name}")
     except OSError:
         reservation.close()
-        return False
-    _reservations.append(reservation)
-    return True
+        return None
+    return reservation
+
+
+def _reserve(start: int) -> bool:
+    if reservation := _bind(f"ports-{start}"):
+        _reservations.append(reservation)
+    return reservation is not None
+
+
+@contextlib.contextmanager
+def exclusively(name: str) -> Iterator[None]:
+    """Waits until no other test on this machine holds the name."""
+    while not (reservation := _bind(name)):
+        time.sleep(0.1)
+    with reservation:
+        yield
 
 
 def reserve_block(count: int = 1) -> range:

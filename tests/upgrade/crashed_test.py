@@ -7,6 +7,7 @@ import grpc
 
 from cluster import LIGHTCONE, TOLERATE_SLOW_DISK, wait
 from crashed import DEADLINE, Commit, check_data, check_outcomes, check_recovered, check_replicas_agree, wait_until_served
+from ports import exclusively
 from stored import TIMEOUT, admin, archive_of, cluster_at, command, unpack, wait_until_open
 from stubs import pb
 from versions import LATEST, OLDEST, RELEASES, migrate
@@ -16,6 +17,8 @@ class Cases:
     release = None
 
     def setUp(self):
+        # The nodes first dial their stored addresses, where another copy of this cluster might be listening.
+        self.enterContext(exclusively(f"crashed-{self.release.version}"))
         self.cluster = cluster_at(self.release, 600, 3, extra=TOLERATE_SLOW_DISK)
         self.enterContext(contextlib.ExitStack()).push(self.cluster)
         expected = unpack(archive_of(self.release, "crashed"), self.cluster)
