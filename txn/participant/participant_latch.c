@@ -9,6 +9,7 @@
 struct participant_latch_shard {
     struct shard_id shard;
     struct lock_table *locks;
+    uint32_t prepare_count;
     struct participant_latch_shard *next;
 };
 
@@ -42,8 +43,8 @@ const struct lock_table *participant_latches_of(const struct participant_latches
     return found == NULL || lock_table_count(found->locks) == 0 ? NULL : found->locks;
 }
 
-void participant_latches_add(struct participant_latches *self, struct shard_id shard,
-                             const struct lock_holder *holder) {
+static struct participant_latch_shard *find_or_add(struct participant_latches *self,
+                                                   struct shard_id shard) {
     struct participant_latch_shard *at = find(self, shard);
     if (at == NULL) {
         at = mem_alloc(sizeof(*at));
@@ -52,7 +53,12 @@ void participant_latches_add(struct participant_latches *self, struct shard_id s
         at->next = self->buckets[bucket_of(shard)];
         self->buckets[bucket_of(shard)] = at;
     }
-    lock_table_add(at->locks, holder);
+    return at;
+}
+
+void participant_latches_add(struct participant_latches *self, struct shard_id shard,
+                             const struct lock_holder *holder) {
+    lock_table_add(find_or_add(self, shard)->locks, holder);
 }
 
 void participant_latches_remove(struct participant_latches *self, struct shard_id shard,
@@ -60,4 +66,20 @@ void participant_latches_remove(struct participant_latches *self, struct shard_i
     const struct participant_latch_shard *at = find(self, shard);
     const bool removed = at != NULL && lock_table_remove(at->locks, txn);
     ASSERT(removed);
+}
+
+void participant_latches_begin_prepare(struct participant_latches *self, struct shard_id shard) {
+    find_or_add(self, shard)->prepare_count++;
+}
+
+void participant_latches_end_prepare(struct participant_latches *self, struct shard_id shard) {
+    struct participant_latch_shard *at = find(self, shard);
+    ASSERT(at != NULL && at->prepare_count > 0);
+    at->prepare_count--;
+}
+
+bool participant_latches_have_prepare(const struct participant_latches *self,
+                                      struct shard_id shard) {
+    const struct participant_latch_shard *at = find(self, shard);
+    return at != NULL && at->prepare_count > 0;
 }

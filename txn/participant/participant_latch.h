@@ -29,3 +29,9 @@ void participant_latches_add(struct participant_latches *self, struct shard_id s
                              const struct lock_holder *holder);
 void participant_latches_remove(struct participant_latches *self, struct shard_id shard,
                                 struct txn_id txn);
+
+// These count every prepare in flight. One that conflicts has no latch, but may yet succeed.
+void participant_latches_begin_prepare(struct participant_latches *self, struct shard_id shard);
+void participant_latches_end_prepare(struct participant_latches *self, struct shard_id shard);
+bool participant_latches_have_prepare(const struct participant_latches *self,
+                                      struct shard_id shard);

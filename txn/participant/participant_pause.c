@@ -74,10 +74,8 @@ void participant__pause_timed_out(struct participant *self, const struct partici
 }
 
 bool participant__has_prepared(const struct participant_exec *self) {
-    const struct lock_table *latches =
-        participant_latches_of(&self->participant->latches, self->shard);
     return lock_table_count(participant__locks(self)) > 0 ||
-           (latches != NULL && lock_table_count(latches) > 0);
+           participant_latches_have_prepare(&self->participant->latches, self->shard);
 }
 
 bool participant__refuse_with(struct participant_exec *self, const struct err *err,

@@ -143,6 +143,9 @@ static void on_proposed(struct replica_proposal *proposal,
     self->proposed = NULL;
     if (!participant__reported(self)) { return; }
     participant__note_pending(self);
+    if (self->kind == COMMAND_PREPARE) {
+        participant_latches_end_prepare(&participant->latches, self->shard);
+    }
     unlatch(self, result);
     // Imported effects may precede those that the dispatcher takes for the first of their keys.
     if (self->kind == COMMAND_IMPORT) {
@@ -254,6 +257,9 @@ static bool propose(struct participant_exec *self, struct replica *replica,
         return true;
     }
     participant__note_proposed(self);
+    if (self->kind == COMMAND_PREPARE) {
+        participant_latches_begin_prepare(&self->participant->latches, self->shard);
+    }
     return false;
 }
 

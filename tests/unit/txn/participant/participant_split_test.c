@@ -132,6 +132,41 @@ TEST(test_a_leader_serves_no_read_while_its_split_is_in_the_log) {
     assert_int_equal(call.certificate.shard.v, WORLD_HALF.v);
 }
 
+static bool loses_late_value(struct world *self, const struct world_letter *letter) {
+    (void)self;
+    return letter->type == PEER_RAFT &&
+           memmem(letter->body->data, letter->body->size, "late", strlen("late")) != NULL;
+}
+
+// Regression: the leader overlooked a prepare that it had expected to be refused, and proposed a
+// SPLIT that had no effect.
+TEST(test_a_split_waits_for_a_prepare_without_a_latch) {
+    struct world_part parts[] = {part_of(1, KEY("a")), part_of(2, KEY("a"))};
+    struct world_call resolve;
+    parts[1].value = SLICE_LITERAL("late");
+    world_prepare(node(1), &call, &parts[0], 2000);
+    run(3);
+    world_call_deinit(&call);
+    world->lose = loses_answers_to_1;
+    world_resolve(node(1), &resolve, &parts[0], COMMAND_DECIDE_ABORT, HLC_ZERO);
+    run(1);
+    world->lose = loses_late_value;
+    world_prepare(node(1), &call, &parts[1], 2000);
+    for (uint32_t ms = 0; ms < 500 && resolve.ended == 0; ms++) {
+        run(1);
+    }
+    ends_with(&resolve, STATUS_OK);
+    world_call_deinit(&resolve);
+    world_split(node(1), &split, KEY("f"));
+    run(3);
+    assert_int_equal(split.ended + call.ended, 0);
+    world->lose = NULL;
+    run(500);
+    assert_int_equal(world_answer(&call).state, COMMAND_TXN_PREPARED);
+    assert_int_equal(mark_count("apply.split_prepared"), 0);
+    ends_with(&split, STATUS_ABORTED_RETRY);
+}
+
 TEST(test_prepares_wait_for_a_split_and_it_gives_up_in_time) {
     const struct world_part parts[] = {part_of(1, KEY("a")), part_of(2, KEY("g"))};
     world_prepare(node(1), &call, &parts[0], 2000);
