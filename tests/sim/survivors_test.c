@@ -261,6 +261,66 @@ TEST(test_an_old_copy_aborts_what_it_has_prepared) {
     expect_values((uint64_t[]){1, 1, 1, 2});
 }
 
+static void on_proposed(struct replica_proposal *proposal,
+                        const struct replica_proposal_result *result) {
+    (void)proposal, (void)result;
+}
+
+// The log of node 1 ends in a SPLIT that it does not know to be committed. If a transaction is
+// prepared, that entry has no effect.
+static void leave_a_split_undecided(bool is_refused) {
+    static struct replica_proposal proposal;
+    struct replica_frontiers at;
+    const struct shard_id half = fleet_take_shard_id(fleet, 2);
+    stop_node(5);
+    fleet->nodes[1].deaf_to_shard = RIGHT;
+    if (is_refused) { prepare(); }
+    proposal = (struct replica_proposal){.shard_epoch = 1, .done = on_proposed};
+    OK(replica_propose_split(fleet_replica(fleet, 4, LEFT), half, key(1), &proposal));
+    fleet->nodes[4].touched = true;
+    AWAIT((replica_frontiers(fleet_replica(fleet, 1, LEFT), &at), at.last >= proposal.index))
+    assert_true(at.commit < proposal.index);
+}
+
+// Regression: the catalog got both halves of a SPLIT that had no effect, and no replica matched.
+TEST(test_a_survivor_reaches_the_planned_ranges_whatever_its_split_does) {
+    for (uint32_t is_refused = 0; is_refused < 2; is_refused++) {
+        bool finished = false;
+        for (uint32_t ms = 0; !finished; ms += 6 * FLEET_STEP_MS + ms) {
+            begin();
+            leave_a_split_undecided(is_refused);
+            lose(GONE({4}, {5}));
+            order(2, LEFT, GONE({4}, {5}));
+            assert_int_equal(fleet_plan_count(&plan, NODE_FATE_RECOVERED), 2);
+            fleet_run(fleet, ms);
+            finished = ms > 0 && fleet_is_recovered(fleet, 2);
+            assert_true(ms < 10 * SECOND);
+            fleet_stop(fleet, 1);
+            fleet_start(fleet, 1);
+            AWAIT(fleet_is_recovered(fleet, 2))
+            recover(2, RIGHT, GONE({4}, {5}));
+            expect_values((uint64_t[]){1, 1, 1, 1});
+        }
+    }
+}
+
+// Node 5 cannot vote for LEFT, but could for a right half, which thus seems to have a quorum.
+TEST(test_a_right_half_that_may_never_exist_is_not_intact) {
+    struct replica_frontiers at;
+    begin();
+    fleet->nodes[5].flushes = false;
+    OK(fleet_put(fleet, 4, key(0), 2));
+    fleet_run(fleet, SECOND / 10);
+    replica_frontiers(fleet_replica(fleet, 5, LEFT), &at);
+    fleet_corrupt_entry(fleet, 5, LEFT, at.last);
+    leave_a_split_undecided(true);
+    fleet->nodes[5].flushes = true;
+    lose(GONE({4}));
+    recover(2, LEFT, GONE({4}));
+    assert_int_equal(fleet_plan_count(&plan, NODE_FATE_RECOVERED), 2);
+    expect_values((uint64_t[]){2, 1, 1, 1});
+}
+
 // --- The cluster ---
 
 // Regression: all survivors but one had to be stopped, which lost the shards that only they had.

@@ -16,6 +16,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/replica/replica_members.h"
+#include "dataplane/replica/replica_range.h"
 #include "dataplane/shard/shard_quorum.h"
 
 #include <stdlib.h>
@@ -411,6 +412,39 @@ static void settle_merge(struct node_layout *self, uint32_t at, bool *stale) {
                      (stale[at] || !it->copy->cedes);
 }
 
+// Returns whether the copy is a right half that only an unapplied SPLIT stands for. That entry has
+// no effect if a transaction turns out to be prepared.
+static bool is_tentative(const struct node_copy *copy) {
+    return !shard_id_equal(copy->source, copy->shard) && copy->last_index == REPLICA_RIGHT_INDEX;
+}
+
+// Returns the tentative right half that ends the copy's range, or NULL.
+static const struct node_copy *tentative_half_of(const struct node_layout *self,
+                                                 const struct node_copy *left) {
+    if (left->epoch == left->applied_epoch) { return NULL; }
+    for (uint32_t i = 0; i < self->inventory->count; i++) {
+        const struct node_copy *it = &self->inventory->copies[i];
+        if (is_tentative(it) && node_id_equal(it->node, left->node) &&
+            shard_id_equal(it->source, left->source) && compare(it->start, left->end) == 0) {
+            return it;
+        }
+    }
+    return NULL;
+}
+
+// Both halves of a tentative split get a new epoch, so that the survivor can make the cut itself.
+static void settle_split(struct node_layout *self, uint32_t at, bool *stale) {
+    const struct node_range *it = &self->ranges[at];
+    if (it->fate != NODE_FATE_RECOVERED) { return; }
+    const struct node_copy *half = tentative_half_of(self, it->copy);
+    stale[at] |= half != NULL || is_tentative(it->copy);
+    struct node_range *right = half != NULL ? range_holding(self, half->start) : NULL;
+    // Its members may be a quorum, but of a shard that may never exist.
+    if (right != NULL && right->copy == half && catalog_shard(self->catalog, half->shard) == NULL) {
+        right->fate = NODE_FATE_RECOVERED;
+    }
+}
+
 // A node that has absorbed a shard never opens it again, so such a shard continues under a new id.
 // Nodes report their tombstones only for the shards that the catalog lists.
 static bool may_have_tombstone(const struct node_layout *self, const struct node_range *range) {
@@ -455,6 +489,7 @@ static void raise_epochs(struct node_layout *self) {
         const bool needs_id = may_have_tombstone(self, it);
         stale[i] |= needs_id;
         settle_merge(self, i, stale);
+        settle_split(self, i, stale);
         if (needs_id && it->fate == NODE_FATE_RECOVERED) { it->is_new = it->is_donated = true; }
         epoch += it->is_new;
     }

@@ -84,6 +84,13 @@ static enum status take_over(struct node_core *self, const struct shard_descript
     struct node_inventory inventory = {0};
     struct commands commands = {0};
     const struct node_copy *copy = node_inventory_take_one(&inventory, self, at->id);
+    // The cuts start from the range that the log really gives, and a SPLIT may have no effect.
+    if (copy->epoch < at->epoch && copy->epoch != copy->applied_epoch) {
+        (void)replica_force_commit(replica_table_find(node_host(self)->table, at->id),
+                                   copy->last_index, copy->last_term);
+        node_inventory_deinit(&inventory);
+        return STATUS_UNAVAILABLE;
+    }
     if (copy->epoch < at->epoch) { reshape(self, at, copy, &commands); }
     const struct replica_takeover takeover = {epoch, copy->blocked_at, commands.count,
                                               commands.items};
