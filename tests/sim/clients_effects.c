@@ -248,19 +248,6 @@ void sim_effects_start(struct sim_world *world) {
     }
 }
 
-bool sim_effects_are_resolved(struct sim_world *world) {
-    const struct shard_map *map = catalog_shard_map(node_core_catalog(world->nodes[0].core));
-    const bool needed = world->plan.effects || world->plan.streams || world->plan.counts ||
-                        world->plan.merges || world->plan.expiry || world->plan.backup_log;
-    for (const struct shard_descriptor *shard = NULL;
-         needed && (shard = shard_map_next_of(map, world->keyspace, shard)) != NULL;) {
-        struct shard_id id;
-        struct apply *state = sim_state_of(world, bytes_slice(shard->start), &id);
-        if (lock_table_count(apply_locks(state, id)) > 0) { return false; }
-    }
-    return true;
-}
-
 // --- The judge ---
 
 static const char *judge_job(struct sim_world *world, uint16_t number) {

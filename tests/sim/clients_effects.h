@@ -60,7 +60,5 @@ struct command_outbox sim_effects_request(const struct sim_world *world, struct 
 void sim_effects_init(struct sim_world *world);
 void sim_effects_deinit(struct sim_world *world);
 void sim_effects_start(struct sim_world *world);
-// Tells whether no transaction is prepared any more, as the audit needs it.
-bool sim_effects_are_resolved(struct sim_world *world);
 // Judges what the shards hold; fails the world.
 void sim_effects_audit(struct sim_world *world);

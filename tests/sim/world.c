@@ -510,13 +510,24 @@ static bool settle_majority(struct sim_world *self) {
            sim_lasting_await_operations(self);
 }
 
+// A commit is acknowledged once it is prepared everywhere, but audits read only stored versions.
+static bool has_locks(struct sim_world *self) {
+    const struct shard_map *map = catalog_shard_map(node_core_catalog(self->nodes[0].core));
+    for (const struct shard_descriptor *shard = NULL;
+         (shard = shard_map_next_of(map, self->keyspace, shard)) != NULL;) {
+        struct shard_id id;
+        struct apply *state = sim_state_of(self, bytes_slice(shard->start), &id);
+        if (lock_table_count(apply_locks(state, id)) > 0) { return true; }
+    }
+    return false;
+}
+
 // The steward is yet to wipe a decommissioned node, and the audits look into every node.
 static bool is_at_rest(struct sim_world *self) {
     if (sim_losses_has_outcast(self)) { return false; }
     // They use the first node's shard map, which is empty right after it joins (seed 151571).
     return converged(self) && catalog_shard_count(node_core_catalog(self->nodes[0].core)) > 1 &&
-           sim_splits_are_settled(self) && sim_shard_merges_are_done(self) &&
-           sim_effects_are_resolved(self);
+           sim_splits_are_settled(self) && sim_shard_merges_are_done(self) && !has_locks(self);
 }
 
 // Only renewals that commit during the wait may stay unapplied, so a stuck replica fails it.
