@@ -329,8 +329,10 @@ static void finish_with(struct data_settle *self, struct router_call *call,
 // --- Steps ---
 
 void data__admit(struct data *data, struct router_call *call, const struct data_asker *asker) {
-    if (call->kind != COMMAND_COMMIT || asker->is_staging) {
+    if (call->kind != COMMAND_COMMIT) {
         gateway_admit(data->config.gateway, call, asker->rate_mode);
+    } else if (asker->is_staging) {
+        collection_admit_staged(data->config.collections, call, asker->rate_mode);
     } else if (asker->start_commit != NULL) {
         asker->start_commit(call);
     } else {

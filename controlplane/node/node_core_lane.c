@@ -12,7 +12,6 @@
 #include "controlplane/node/shards/node_retention.h"
 #include "controlplane/node/shards/node_seal.h"
 #include "controlplane/node/shards/node_stamps.h"
-#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/memory_shares.h"
 #include "txn/apply/apply_remnant.h"
 #include "txn/apply/apply_sweep.h"
@@ -290,19 +289,6 @@ static bool is_partitioned(void *ctx, struct shard_id shard) {
     return node_readers_is_partitioned(self->lane.readers, shard);
 }
 
-// An upgrade first prepares every node, which may then miss the rest of it.
-static enum collection_upgrade upgrade_of(void *ctx) {
-    struct node_core *self = ctx;
-    struct node_versions versions;
-    (void)node_core_versions_wanted(self, &versions);
-    if (catalog_cluster_version(self->catalog) >= CLUSTER_VERSION_COLLECTIONS) {
-        return COLLECTION_UPGRADE_BEGUN;
-    }
-    if (node_core_is_fresh(self)) { return COLLECTION_UPGRADE_NONE; }
-    return versions.needed >= CLUSTER_VERSION_COLLECTIONS ? COLLECTION_UPGRADE_BEGUN
-                                                          : COLLECTION_UPGRADE_UNKNOWN;
-}
-
 static void create_collections(struct node_core *self) {
     enum { SCHEMA_CACHE_DIVISOR = 32 };
     const uint64_t pool_size = memory_share(MEMORY_COLLECTIONS, self->config.memory_mb);
@@ -312,9 +298,7 @@ static void create_collections(struct node_core *self) {
                                     .gateway = self->lane.gateway,
                                     .commit_size_max = self->config.commit_size_max,
                                     .memory_size_max = pool_size,
-                                    .cache_size_max = pool_size / SCHEMA_CACHE_DIVISOR,
-                                    .upgrade = upgrade_of,
-                                    .ctx = self});
+                                    .cache_size_max = pool_size / SCHEMA_CACHE_DIVISOR});
 }
 
 void node_core__create_gateway(struct node_core *self) {

@@ -305,4 +305,5 @@ X(FLATTEN_DROPS_WINNER, "a copy leaves out an expired outcome that has won a lat
 X(CUTOFF_IGNORED, "a shard admits a commit that relies on a schema from before its cutoff")
 X(CUTOFF_SKIPS_PREPARES, "raising a cutoff does not wait for earlier prepares")
 X(CHANGE_PASSES_CUTOFF, "a schema change may commit above the cutoff that it has raised")
+X(UNGUARDED_ADMITTED, "an upgraded shard admits a write to a collection from a gateway without a guard")
 X(REQUEST_HASH_NOT_SUPPLIED, "a completed commit is known by its own hash, not its request's")

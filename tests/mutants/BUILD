@@ -37,6 +37,7 @@ PROGRAMS = [
     "//tests/sim:last_copy_test",
     "//tests/sim:survivors_test",
     "//tests/sim:schema_change_test",
+    "//tests/sim:collection_upgrade_test",
     "//tests/sim:shard_merge_test",
     "//tests/sim:strict_test",
     "//tests/sim:tombstones_test",

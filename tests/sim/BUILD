@@ -166,6 +166,17 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "collection_upgrade_test",
+    srcs = ["collection_upgrade_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        "//controlplane/catalog",
+        "//dataplane/base",
+        "//tests/unit/txn/collection:collection_fixture",
+    ],
+)
+
+lightcone_cc_test(
     name = "schema_change_test",
     srcs = ["schema_change_test.c"],
     visibility = ["//tests/mutants:__pkg__"],

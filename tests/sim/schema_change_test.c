@@ -60,19 +60,13 @@ static void expect_indexed(struct request *put, struct request *change) {
     assert_true(stored(entry_key(CITY_ID, "x")).found);
 }
 
-static void split(struct slice key, uint64_t shard, uint32_t leader) {
-    start_split(key, false);
-    fleet_run(fleet, 2 * SECOND);
-    lead(shard, leader);
-}
-
 // RECEIVER leads the schema's shard, and OUTSIDE, which has no key of the collection. The former
 // also holds the range of the new index, so that adding it commits on one shard.
 static int setup_writer(void **state) {
     (void)collection_setup_whole(state);
-    split(KEY("\2c\0\2i"), RIGHT, WRITER);
-    split(KEY("\2c\0\2index\0\x15\2"), THIRD, RECEIVER);
-    split(KEY("\2d"), OUTSIDE, RECEIVER);
+    split_at(KEY("\2c\0\2i"), RIGHT, WRITER);
+    split_at(KEY("\2c\0\2index\0\x15\2"), THIRD, RECEIVER);
+    split_at(KEY("\2d"), OUTSIDE, RECEIVER);
     create_index("email", "email", "string", true);
     warm_up(WRITER);
     for (int i = 0; i < 3; i++) {

@@ -19,6 +19,7 @@
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_range.h"
 #include "txn/command/command_act.h"
+#include "txn/command/command_collection.h"
 #include "txn/command/command_completion.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_id.h"
@@ -199,8 +200,8 @@ static void check_conditions(struct evaluation *self, struct command_commit_read
 // Returns false if the cutoff refuses the commit, which ends the entry's reads.
 static bool check_cutoff(struct evaluation *self, struct slice commit, struct hlc_ts schema_at) {
     const struct command_fence *fence = &self->shard->held.fence;
-    if (fence->cutoff.v == 0 && schema_at.v == 0) { return true; }
-    const struct hlc_ts cutoff = apply_cutoff_refusal(fence, commit, schema_at, self->now);
+    const struct hlc_ts cutoff =
+        apply_cutoff_refusal(fence, commit, schema_at, self->now, self->apply->entry_version);
     if (cutoff.v == 0) { return true; }
     if (!apply__reads_end(self->apply)) {
         self->verdict->status = STATUS_NOT_CACHED;

@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "txn/apply/apply_cutoff.h"
 
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "dataplane/shard/shard_keyspace.h"
+#include "txn/command/command_collection.h"
 #include "txn/command/command_completion.h"
 
 // Restores, replication between homes and the etcd port do not pass the guard.
-static bool changes_schema(struct slice commit) {
+static bool needs_guard(struct slice commit) {
     struct command_commit_reader reader = command_commit_mutations(commit);
-    if (reader.restore.id != 0) { return false; }
+    if (reader.restore.run != 0) { return false; }
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
-        if (command_is_schema_key(mutation.key) && !command_is_of_effect(mutation.kind) &&
-            mutation.kind != COMMAND_DELETE_RANGE) {
+        if (command_changes_collection(&mutation)) {
             return !shard_key_is_in_home(mutation.key) && !shard_key_has_record(mutation.key);
         }
     }
@@ -20,10 +21,15 @@ static bool changes_schema(struct slice commit) {
 }
 
 struct hlc_ts apply_cutoff_refusal(const struct command_fence *fence, struct slice commit,
-                                   struct hlc_ts schema_at, struct hlc_ts now) {
+                                   struct hlc_ts schema_at, struct hlc_ts now,
+                                   uint32_t entry_version) {
     if (hlc_equal(schema_at, COMMAND_SCHEMA_CHECKED) || MUTANT(CUTOFF_IGNORED)) { return HLC_ZERO; }
     if (schema_at.v == 0) {
-        return fence->cutoff.v != 0 && changes_schema(commit) ? fence->cutoff : HLC_ZERO;
+        // A cutoff proves the upgrade even if the leader has missed it.
+        const bool is_upgraded =
+            entry_version >= CLUSTER_VERSION_COLLECTIONS || fence->cutoff.v != 0;
+        if (!is_upgraded || !needs_guard(commit) || MUTANT(UNGUARDED_ADMITTED)) { return HLC_ZERO; }
+        return fence->cutoff.v != 0 ? fence->cutoff : now;
     }
     // Without a cutoff, the shard has not noted its range deletes and restores.
     if (fence->cutoff.v == 0) { return now; }
@@ -41,8 +47,7 @@ static bool visit(void *ctx, const struct lock_holder *holder) {
     struct search *search = ctx;
     const struct slice part = command_prepare_of(holder->prepare).part;
     const struct hlc_ts schema_at = command_completion_of(part).schema_at;
-    search->is_found =
-        schema_at.v != 0 ? hlc_before(schema_at, search->cutoff) : changes_schema(part);
+    search->is_found = schema_at.v != 0 ? hlc_before(schema_at, search->cutoff) : needs_guard(part);
     return !search->is_found;
 }
 

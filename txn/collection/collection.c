@@ -34,7 +34,6 @@ struct collection_chunk {
 
 struct collection_service *collection_create(const struct collection_config *config) {
     ASSERT(config->env != NULL && config->hlc != NULL && config->gateway != NULL);
-    ASSERT(config->upgrade != NULL);
     struct collection_service *self = mem_alloc(sizeof(*self));
     self->config = *config;
     if (config->commit_size_max == 0) { self->config.commit_size_max = SHARD_COMMIT_SIZE_MAX; }

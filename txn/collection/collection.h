@@ -23,13 +23,6 @@ enum {
 
 struct collection_service;
 
-// What a node below version 14 knows of an upgrade, after which others would rely on its guard.
-enum collection_upgrade {
-    COLLECTION_UPGRADE_NONE,
-    COLLECTION_UPGRADE_UNKNOWN,  // its catalog is not fresh, so one may have excluded it
-    COLLECTION_UPGRADE_BEGUN,    // and may have ended
-};
-
 struct collection_config {
     const struct env *env;
     struct hlc_clock *hlc;
@@ -37,8 +30,6 @@ struct collection_config {
     size_t commit_size_max;  // of a commit with its entries; 0 = SHARD_COMMIT_SIZE_MAX
     size_t memory_size_max;  // a fair pool for all calls; 0 = 256 MiB
     size_t cache_size_max;   // for schemas; 0 = 8 MiB
-    enum collection_upgrade (*upgrade)(void *ctx);
-    void *ctx;
 };
 
 struct collection_service *collection_create(const struct collection_config *config);
@@ -55,11 +46,15 @@ bool collection_on_time(struct collection_service *self);
 // --- Raw commits
 
 // Replaces gateway_admit for all of a client's commits, including that of a transaction. Other
-// kinds of call, and commits without a collection-shaped key, go straight to the gateway. The
-// result is that of the original commit. A refusal stores no outcome, and has a `reason`.
+// kinds of call, and commits without a collection-shaped key, go straight to the gateway. So does
+// everything below cluster version 14. The result is that of the original commit. A refusal stores
+// no outcome, and has a `reason`.
 void collection_admit(struct collection_service *self, struct router_call *call,
                       enum gateway_rate_mode mode);
-// Replaces gateway_cancel for a call that may have gone through collection_admit.
+// The same for a keyspace that a restore is filling from a snapshot, so it checks and adds nothing.
+void collection_admit_staged(struct collection_service *self, struct router_call *call,
+                             enum gateway_rate_mode mode);
+// Replaces gateway_cancel for a call that may have gone through either of those.
 void collection_withdraw(struct collection_service *self, struct router_call *call);
 
 // --- Requests. Keys, roots and primaries are as in collection_key.h.

@@ -30,10 +30,9 @@ static enum status end_of(struct buf *out, struct slice root) {
     return st == STATUS_OK ? collection_key_end(out) : st;
 }
 
-void collection__raise_cutoffs(struct collection_op *op, struct slice first, struct slice last,
-                               collection_step_fn next) {
+static void order_cutoffs(struct collection_op *op, struct slice first, struct slice last,
+                          struct hlc_ts cutoff, collection_step_fn next) {
     struct collection_run *run = collection__run_of(op);
-    struct gateway *gateway = op->service->config.gateway;
     if (!collection__has_cutoffs(first)) {
         collection__yield(op, next);
         return;
@@ -42,9 +41,19 @@ void collection__raise_cutoffs(struct collection_op *op, struct slice first, str
     call->key = first;
     call->key_high = collection__key(op, last, end_of);
     run->then = next;
-    run->cutoff = gateway_next_cutoff(gateway);
+    run->cutoff = cutoff;
     collection__expect(op, on_raised);
-    gateway_raise_cutoff(gateway, call, run->cutoff);
+    gateway_raise_cutoff(op->service->config.gateway, call, cutoff);
+}
+
+void collection__raise_cutoffs(struct collection_op *op, struct slice first, struct slice last,
+                               collection_step_fn next) {
+    order_cutoffs(op, first, last, gateway_next_cutoff(op->service->config.gateway), next);
+}
+
+void collection__ensure_cutoffs(struct collection_op *op, struct slice root,
+                                collection_step_fn next) {
+    order_cutoffs(op, root, root, HLC_ZERO, next);
 }
 
 // --- Commits
@@ -83,21 +92,13 @@ static void on_committed(struct collection_op *op, const struct router_result *r
     }
 }
 
-static bool writes_schema(const struct command_commit *commit) {
-    for (uint32_t i = 0; i < commit->mutation_count; i++) {
-        const struct slice key = commit->mutations[i].key;
-        if (command_is_schema_key(key)) { return collection__has_cutoffs(key); }
-    }
-    return false;
-}
-
 static enum status encode(struct collection_run *run, const struct command_commit *commit,
                           struct err *err) {
     enum status st = command_commit_check(commit, err);
     if (st != STATUS_OK) { return st; }
     struct codec_writer w = codec_rewrite(&run->payload);
     command_commit_encode(&w, commit);
-    if (w.status != STATUS_OK || !writes_schema(commit)) { return w.status; }
+    if (w.status != STATUS_OK || !collection__has_cutoffs(run->op.call->root)) { return w.status; }
     const struct slice request = collection__copy(&run->op, buf_slice(&run->payload));
     w = codec_rewrite(&run->payload);
     const struct command_attempt attempt = {.schema_at = COMMAND_SCHEMA_CHECKED,

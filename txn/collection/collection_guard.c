@@ -8,21 +8,12 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/collection/collection_rows.h"
+#include "txn/command/command_collection.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 // --- Which commits are guarded
-
-// Only a bound between a collection's first document and its schema can cut it.
-static struct slice root_of_bound(struct slice bound) {
-    if (!collection_key_is_candidate(bound)) { return SLICE_EMPTY; }
-    const struct slice root = collection_key_classify(bound).root;
-    const struct slice rest = slice_make(bound.data + root.size, bound.size - root.size);
-    const bool is_inside = slice_compare(rest, SLICE_LITERAL("\2doc\0")) > 0 &&
-                           slice_compare(rest, SLICE_LITERAL("\2schema\0")) <= 0;
-    return is_inside ? root : SLICE_EMPTY;
-}
 
 static struct collection_key classify(const struct command_mutation *mutation) {
     if (!collection_key_is_candidate(mutation->key) || command_is_of_effect(mutation->kind) ||
@@ -32,60 +23,32 @@ static struct collection_key classify(const struct command_mutation *mutation) {
     return collection_key_classify(mutation->key);
 }
 
+// Shard boundaries divide a range, and so may give its pieces bounds that cut a collection.
 static bool is_concerned(const struct command_mutation *mutation) {
-    if (mutation->kind != COMMAND_DELETE_RANGE) {
-        return classify(mutation).kind != COLLECTION_KEY_OTHER;
-    }
-    return root_of_bound(mutation->key).size > 0 || root_of_bound(mutation->value).size > 0;
+    return mutation->kind == COMMAND_DELETE_RANGE
+               ? command_may_hold_collection(mutation->key, mutation->value)
+               : command_changes_collection(mutation);
 }
 
 // Most commits are told apart by one byte of their lowest or highest key.
 static bool may_be_concerned(const struct router_call *call) {
     const struct slice high = call->key_high.size > 0 ? call->key_high : call->key;
     return command_may_hold_collection(call->key, high) &&
-           (high.data != call->key.data ||
-            collection_key_classify(call->key).kind != COLLECTION_KEY_OTHER);
+           (high.data != call->key.data || command_is_collection_key(call->key));
 }
 
-// A restore copies a snapshot, and its shards check the run against their fence.
+// This includes every commit that a shard would refuse without `schema_at`. A restore copies a
+// snapshot, and its shards check the run against their fence.
 static bool needs_guard(const struct router_call *call) {
-    if (shard_key_is_in_home(call->key)) { return false; }
+    if (call->kind != COMMAND_COMMIT || !may_be_concerned(call) ||
+        shard_key_is_in_home(call->key)) {
+        return false;
+    }
     struct command_commit_reader reader = command_commit_mutations(call->payload);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
-        if (is_concerned(&mutation)) { return reader.restore.id == 0 || reader.restore.run == 0; }
+        if (is_concerned(&mutation)) { return reader.restore.run == 0; }
     }
     return false;
-}
-
-// The clients of release 0.5 validate the schema in each commit, and write the entries themselves.
-static bool validates_schema(const struct router_call *call) {
-    struct command_commit_reader reader;
-    enum status st = command_commit_open(&reader, call->payload);
-    bool is_found = false;
-    for (uint32_t i = 0; st == STATUS_OK && !is_found && i < reader.read_count; i++) {
-        struct command_span read = {0};
-        st = command_commit_next_read(&reader, &read);
-        is_found = command_is_schema_key(read.start);
-    }
-    for (uint32_t i = 0; st == STATUS_OK && !is_found && i < reader.condition_count; i++) {
-        struct command_condition condition = {0};
-        st = command_commit_next_condition(&reader, &condition);
-        is_found = command_is_schema_key(condition.key);
-    }
-    return is_found;
-}
-
-// Below version 14, returns why the commit must wait because others may rely on the guard, or NULL.
-static const char *reason_to_wait(const struct collection_config *config,
-                                  const struct router_call *call) {
-    const enum collection_upgrade upgrade = config->upgrade(config->ctx);
-    if (upgrade == COLLECTION_UPGRADE_NONE || !needs_guard(call)) { return NULL; }
-    if (upgrade == COLLECTION_UPGRADE_BEGUN) {
-        return "this node has yet to catch up with the cluster's upgrade";
-    }
-    return validates_schema(call) ? NULL
-                                  : "this node's catalog may be out of date, so it cannot tell "
-                                    "whether a raw write must maintain a collection's indexes";
 }
 
 // --- Refusals
@@ -365,8 +328,9 @@ static bool take(struct collection_plan *plan, uint32_t item) {
     const struct command_mutation *mutation = &plan->commit.mutations[item % count];
     plan->key = mutation->key;
     if (mutation->kind == COMMAND_DELETE_RANGE) {
-        return phase != PHASE_NOTE || (check_cut(plan, mutation, root_of_bound(mutation->key)) &&
-                                       check_cut(plan, mutation, root_of_bound(mutation->value)));
+        return phase != PHASE_NOTE ||
+               (check_cut(plan, mutation, command_collection_cut_by(mutation->key)) &&
+                check_cut(plan, mutation, command_collection_cut_by(mutation->value)));
     }
     const struct collection_key key = classify(mutation);
     if (key.kind == COLLECTION_KEY_OTHER) { return true; }
@@ -498,14 +462,29 @@ static void on_rejected(struct collection_op *op) {
     }
 }
 
-static void start(struct collection_op *op) {
-    static const struct collection_planner planner = {begin, take_item, collection__submit_change,
-                                                      on_rejected, collection__end};
+static void start_plan(struct collection_op *op, const struct collection_planner *planner) {
     struct collection_plan *plan =
-        collection__plan_create(op, sizeof(struct collection_guarding), &planner);
+        collection__plan_create(op, sizeof(struct collection_guarding), planner);
     plan->original = ((const struct collection_guard *)(const void *)op->call)->original;
     plan->request = plan->original->payload;
     collection__plan_start(plan);
+}
+
+static void start(struct collection_op *op) {
+    static const struct collection_planner planner = {begin, take_item, collection__submit_change,
+                                                      on_rejected, collection__end};
+    start_plan(op, &planner);
+}
+
+// A plan without items sends the request as it is, with the `schema_at` that shards require.
+static void begin_staged(struct collection_plan *plan) {
+    plan->commit.snapshot = command_commit_mutations(plan->request).snapshot;
+}
+
+static void start_staged(struct collection_op *op) {
+    static const struct collection_planner planner = {begin_staged, take_item, collection__submit,
+                                                      on_rejected, collection__end};
+    start_plan(op, &planner);
 }
 
 // --- Entry points
@@ -519,19 +498,11 @@ static void on_done(struct collection_call *call, const struct collection_result
     mem_free(guard);
 }
 
-void collection_admit(struct collection_service *self, struct router_call *call,
-                      enum gateway_rate_mode mode) {
-    const struct collection_config *config = &self->config;
-    const bool is_candidate = call->kind == COMMAND_COMMIT && may_be_concerned(call);
-    const bool has_version = env_has_version(config->env, CLUSTER_VERSION_COLLECTIONS);
-    const char *reason = is_candidate && !has_version ? reason_to_wait(config, call) : NULL;
-    if (reason != NULL) {
-        call->done(
-            call, &(struct router_result){STATUS_UNAVAILABLE, .detail = slice_from_string(reason)});
-        return;
-    }
-    if (!is_candidate || !has_version || !needs_guard(call)) {
-        gateway_admit(config->gateway, call, mode);
+// Below version 14 there is no guard. Shards refuse what would need it once they are upgraded.
+static void admit(struct collection_service *self, struct router_call *call,
+                  enum gateway_rate_mode mode, collection_step_fn first) {
+    if (!env_has_version(self->config.env, CLUSTER_VERSION_COLLECTIONS) || !needs_guard(call)) {
+        gateway_admit(self->config.gateway, call, mode);
         return;
     }
     struct collection_guard *guard = mem_alloc(sizeof(*guard));
@@ -545,7 +516,17 @@ void collection_admit(struct collection_service *self, struct router_call *call,
                                            .rate_mode = mode,
                                            .done = on_done};
     HASH_ADD(hh, self->guards, original, sizeof(void *), guard);
-    collection__drive(collection__create(self, &guard->call, start));
+    collection__drive(collection__create(self, &guard->call, first));
+}
+
+void collection_admit(struct collection_service *self, struct router_call *call,
+                      enum gateway_rate_mode mode) {
+    admit(self, call, mode, start);
+}
+
+void collection_admit_staged(struct collection_service *self, struct router_call *call,
+                             enum gateway_rate_mode mode) {
+    admit(self, call, mode, start_staged);
 }
 
 void collection_withdraw(struct collection_service *self, struct router_call *call) {

@@ -7,7 +7,7 @@
 #include "dataplane/base/utf8.h"
 #include "dataplane/codec/json_number.h"
 #include "dataplane/codec/json_scan.h"
-#include "txn/command/command_completion.h"
+#include "txn/command/command_collection.h"
 
 #include <inttypes.h>
 #include <math.h>

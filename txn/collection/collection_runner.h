@@ -118,6 +118,10 @@ void collection__send_commit(struct collection_op *op, collection_answer_fn answ
 // Raises the cutoffs of all collections from one root to another, and sets the run's `cutoff`.
 void collection__raise_cutoffs(struct collection_op *op, struct slice first, struct slice last,
                                collection_step_fn next);
+// Gives each shard of a collection a cutoff, so that it admits no more unguarded commits, and waits
+// for those that are prepared.
+void collection__ensure_cutoffs(struct collection_op *op, struct slice root,
+                                collection_step_fn next);
 
 // --- collection_line.c
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Turns a plan into a commit, and decides what follows each result.
 #include "txn/collection/collection_plan.h"
+#include "txn/command/command_collection.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_records.h"
 #include "txn/command/command_text.h"
@@ -111,7 +112,6 @@ static void add_scope(struct collection_plan *self, struct draft *draft,
 }
 
 static void build(struct collection_plan *self, struct draft *draft) {
-    bool writes_schema = false;
     begin_draft(self, draft);
     for (const struct collection_cell *cell = self->cells; cell != NULL; cell = cell->hh.next) {
         add_cell(self, draft, cell);
@@ -121,9 +121,8 @@ static void build(struct collection_plan *self, struct draft *draft) {
     }
     for (struct collection_scope *scope = self->scopes; scope != NULL; scope = scope->hh.next) {
         add_scope(self, draft, scope);
-        writes_schema |= scope->must_check && collection__has_cutoffs(scope->key);
     }
-    if (writes_schema && draft->attempt.schema_at.v == 0) {
+    if (draft->attempt.schema_at.v == 0 && collection__has_cutoffs(self->op->call->root)) {
         draft->attempt.schema_at = COMMAND_SCHEMA_CHECKED;
     }
     draft->attempt.commit_before = self->commit_before;

@@ -372,6 +372,17 @@ static void attempt(struct collection_op *op) {
     }
 }
 
+// An index from release 0.5 may lie on shards whose leaders have missed the upgrade. Without a
+// cutoff, they could damage it again after it has been checked.
+static void first_attempt(struct collection_op *op) {
+    const struct verify *self = op->state;
+    if (self->is_pinned || op->call->verify.after.size > 0) {
+        attempt(op);
+    } else {
+        collection__ensure_cutoffs(op, op->call->root, attempt);
+    }
+}
+
 void collection__verify(struct collection_op *op) {
     const struct collection_verify *verify = &op->call->verify;
     struct verify *self = collection__state(op, sizeof(*self), release);
@@ -390,5 +401,5 @@ void collection__verify(struct collection_op *op) {
                          "after is not the resume of a verification of this collection");
         return;
     }
-    collection__begin(op, verify->repairs, attempt);
+    collection__begin(op, verify->repairs, first_attempt);
 }

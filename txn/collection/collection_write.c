@@ -4,6 +4,7 @@
 // the documents to return are computed again from the state just before the commit.
 #include "dataplane/codec/json_edit.h"
 #include "txn/collection/collection_plan.h"
+#include "txn/command/command_collection.h"
 #include "txn/command/command_completion.h"
 
 #include <assert.h>

@@ -7,7 +7,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
-#include "dataplane/codec/tuple.h"
 #include "txn/command/command_internal.h"
 
 enum { COMPLETION_FORMAT = 0x2F };
@@ -266,23 +265,4 @@ void command_reject(struct codec_writer *w, struct slice request, uint32_t faile
                                                       .condition_count = 1,
                                                       .conditions = &never,
                                                       .restore = sent.head.restore});
-}
-
-// --- Keys of collections ---
-// Replicas depend on these tests, so they must never change.
-
-bool command_is_schema_key(struct slice key) {
-    const struct slice word = SLICE_LITERAL("\2schema\0");
-    if (key.size <= SHARD_KEYSPACE_PREFIX_SIZE + word.size) { return false; }
-    const struct slice name = slice_make(key.data + SHARD_KEYSPACE_PREFIX_SIZE,
-                                         key.size - SHARD_KEYSPACE_PREFIX_SIZE - word.size);
-    return slice_equal(slice_make(name.data + name.size, word.size), word) &&
-           tuple_string_size(name) == name.size;
-}
-
-// A bound without a user key is the start or the end of the keyspace.
-bool command_may_hold_collection(struct slice low, struct slice high) {
-    enum { AT = SHARD_KEYSPACE_PREFIX_SIZE };
-    return (low.size <= AT || low.data[AT] <= TUPLE_CODE_STRING) &&
-           (high.size <= AT || high.data[AT] >= TUPLE_CODE_STRING);
 }

@@ -32,7 +32,7 @@ struct command_attempt {
     const struct command_condition *assumptions;
     uint32_t assumption_count;
     // The oldest snapshot at which a cached schema was read, or COMMAND_SCHEMA_CHECKED. A commit
-    // that writes a schema key must have one of these. Otherwise it may be zero.
+    // that changes a collection must have one of these. Otherwise it may be zero.
     struct hlc_ts schema_at;
     // Assumes that the commit timestamp is lower; zero = no limit. It has the position
     // `assumption_count`.
@@ -47,11 +47,6 @@ NODISCARD enum status command_complete(struct codec_writer *w, struct slice requ
 // CONDITION_FAILED and this `failed_condition`, which is the position of one of the request's
 // conditions, or any value with COMMAND_REJECTION_CODE.
 void command_reject(struct codec_writer *w, struct slice request, uint32_t failed_condition);
-
-// Returns whether a stored key is (C, "schema"), for any string C.
-bool command_is_schema_key(struct slice key);
-// Returns whether a key of a collection can lie between two stored keys, by their first bytes.
-bool command_may_hold_collection(struct slice low, struct slice high);
 
 // --- Decoding ---
 

@@ -196,6 +196,9 @@ bool gateway__tell_result(struct gateway_txn *txn) {
     } else if (txn->refusal != STATUS_OK) {
         // Nothing of it stands: a prepare was refused before it came to a log.
         end_text(txn, txn->refusal, false, txn->text);
+    } else if (coordinator->why.reason == COMMAND_REASON_CUTOFF &&
+               command_completion_of(txn->call->payload).schema_at.v == 0) {
+        end_text(txn, STATUS_UNAVAILABLE, false, COMMAND_UNGUARDED_TEXT);
     } else if (coordinator->why.reason == COMMAND_REASON_READ ||
                coordinator->why.reason == COMMAND_REASON_ASSUMPTION ||
                coordinator->why.reason == COMMAND_REASON_CUTOFF) {

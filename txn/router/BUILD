@@ -18,6 +18,7 @@ lightcone_cc_library(
         "//dataplane/obs",
         "//dataplane/shard",
         "//txn/command",
+        "//txn/command:command_text",
         "//txn/participant",
     ],
 )

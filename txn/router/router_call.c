@@ -17,6 +17,8 @@
 // route only updates the map.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "txn/command/command_completion.h"
+#include "txn/command/command_text.h"
 #include "txn/router/router_count.h"
 #include "txn/router/router_internal.h"
 
@@ -336,21 +338,30 @@ static uint32_t retry_after_ms(const struct command_response *response) {
     return named ? codec_load_u32(response->payload.data) : 0;
 }
 
-// Unlike a stale read, these conflicts may be gone when an unanswered copy of the commit arrives.
-static bool may_pass_later(const struct router_slot *slot,
-                           const struct command_response *response) {
+// Returns NONE unless the response reports a conflict of a commit.
+static enum command_txn_reason conflict_of(const struct router_slot *slot,
+                                           const struct command_response *response) {
     if (slot->call->kind != COMMAND_COMMIT || response->status != STATUS_ABORTED_RETRY) {
-        return false;
+        return COMMAND_REASON_NONE;
     }
     struct codec_reader r;
     struct command_txn_answer answer;
     codec_reader_init(&r, response->payload);
-    return command_txn_answer_decode(&r, &answer) == STATUS_OK &&
-           (answer.reason == COMMAND_REASON_ASSUMPTION || answer.reason == COMMAND_REASON_CUTOFF);
+    return command_txn_answer_decode(&r, &answer) == STATUS_OK ? answer.reason
+                                                               : COMMAND_REASON_NONE;
 }
 
 static void finish_with(struct router_slot *slot, enum status status,
                         const struct command_response *response) {
+    const enum command_txn_reason conflict = conflict_of(slot, response);
+    if (conflict == COMMAND_REASON_CUTOFF &&
+        command_completion_of(slot->call->payload).schema_at.v == 0) {
+        const struct router_result refusal = {
+            .status = router_route_give_up(COMMAND_COMMIT, slot->maybe_applied, STATUS_UNAVAILABLE),
+            .detail = SLICE_LITERAL(COMMAND_UNGUARDED_TEXT)};
+        router__finish(slot, &refusal);
+        return;
+    }
     const bool uncertain = status == STATUS_OK && response->uncertain.v != 0;
     const struct router_result result = {.status = uncertain ? STATUS_ABORTED_RETRY : status,
                                          .certificate = response->certificate,
@@ -360,7 +371,10 @@ static void finish_with(struct router_slot *slot, enum status status,
                                          .uncertain = response->uncertain,
                                          .bounds = response->bounds,
                                          .retry_after_ms = retry_after_ms(response)};
-    if (slot->call->is_once_only || may_pass_later(slot, response)) {
+    // Unlike a stale read, these conflicts may be gone when an unanswered copy arrives.
+    const bool may_pass_later =
+        conflict == COMMAND_REASON_ASSUMPTION || conflict == COMMAND_REASON_CUTOFF;
+    if (slot->call->is_once_only || may_pass_later) {
         slot->call->maybe_applied = slot->maybe_applied;
     }
     router__finish(slot, &result);

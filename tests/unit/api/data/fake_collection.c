@@ -8,6 +8,11 @@ void collection_admit(struct collection_service *self, struct router_call *call,
     gateway_admit((struct gateway *)(void *)self, call, mode);
 }
 
+void collection_admit_staged(struct collection_service *self, struct router_call *call,
+                             enum gateway_rate_mode mode) {
+    collection_admit(self, call, mode);
+}
+
 void collection_withdraw(struct collection_service *self, struct router_call *call) {
     gateway_cancel((struct gateway *)(void *)self, call);
 }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Completed commits and cutoffs on a shard. Both stores of the fixture must agree on every entry.
+#include "dataplane/base/cluster_version.h"
 #include "tests/lib/test.h"
 #include "tests/unit/txn/apply/absorb_fixture.h"
 #include "txn/command/command_completion.h"
 
-#define SCHEMA KEY("\2users\0\2schema\0")
+#define SCHEMA   KEY("\2users\0\2schema\0")
+#define DOCUMENT KEY("\2users\0\2doc\0\25\7")
 
 TEST_FIXTURE(setup, teardown);
 
@@ -227,15 +229,31 @@ TEST(test_a_change_that_misses_its_cutoff_can_try_again) {
                      change.commit_before.v);
 }
 
-TEST(test_a_cutoff_stops_schema_changes_by_gateways_that_do_not_know_it) {
-    assert_int_equal(prepare_part(1, writing(1, put(SCHEMA))).state, COMMAND_TXN_PREPARED);
+static int teardown_old_leader(void **state) {
+    fixture_version = CLUSTER_VERSION_MAX;
+    return teardown(state);
+}
+
+TEST_WITH(test_a_cutoff_stops_unguarded_commits_even_if_the_leader_has_missed_the_upgrade, setup,
+          teardown_old_leader) {
+    fixture_version = CLUSTER_VERSION_COLLECTIONS - 1;
+    assert_int_equal(prepare_part(1, writing(1, put(DOCUMENT))).state, COMMAND_TXN_PREPARED);
     assert_int_equal(raise_cutoff('a', HLC_ZERO), STATUS_ABORTED_RETRY);
     (void)resolve('a', 1, 1, COMMAND_DECIDE_COMMIT);
     assert_int_equal(raise_cutoff('a', HLC_ZERO), STATUS_OK);
+    (void)refusal_of('a', writing(2, put(DOCUMENT)));
     (void)refusal_of('a', writing(2, put(SCHEMA)));
     (void)refusal_of('a', writing(2, (struct command_mutation){COMMAND_DELETE, .key = SCHEMA}));
     const struct command_attempt change = {.schema_at = COMMAND_SCHEMA_CHECKED};
     assert_int_equal(run(complete(writing(2, put(SCHEMA)), change)).status, STATUS_OK);
+}
+
+TEST_WITH(test_no_later_leader_admits_a_copy_of_a_refused_unguarded_commit, setup,
+          teardown_old_leader) {
+    assert_int_equal(prepare_part(1, writing(1, put(DOCUMENT))).reason, COMMAND_REASON_CUTOFF);
+    restart();
+    fixture_version = CLUSTER_VERSION_COLLECTIONS - 1;
+    (void)refusal_of('a', writing(1, put(DOCUMENT)));
 }
 
 TEST(test_a_range_delete_raises_the_cutoff_if_it_may_cover_a_collection) {

@@ -287,7 +287,8 @@ TEST(test_a_verification_reads_the_schema_once) {
     before = request_count(3);
     const struct page *page = run_page(3, (struct collection_call){.kind = COLLECTION_CALL_VERIFY});
     assert_int_equal(page->result.resume.size, 0);
-    assert_in_range(request_count(3) - before, 5, opening + 5);
+    enum { CUTOFF_ORDERS = 3 };  // one for each shard
+    assert_in_range(request_count(3) - before - CUTOFF_ORDERS, 5, opening + 5);
 }
 
 TEST(test_a_repair_gives_a_unique_value_to_one_document) {

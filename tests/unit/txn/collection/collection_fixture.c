@@ -85,7 +85,7 @@ int collection_setup_whole(void **state) {
     return 0;
 }
 
-static void split(struct slice key, uint64_t shard, uint32_t leader) {
+void split_at(struct slice key, uint64_t shard, uint32_t leader) {
     start_split(key, false);
     fleet_run(fleet, 2 * SECOND);
     lead(shard, leader);
@@ -93,8 +93,8 @@ static void split(struct slice key, uint64_t shard, uint32_t leader) {
 
 int collection_setup(void **state) {
     (void)collection_setup_whole(state);
-    split(KEY("\2c\0\2i"), RIGHT, 2);
-    split(KEY("\2c\0\2s"), THIRD, 3);
+    split_at(KEY("\2c\0\2i"), RIGHT, 2);
+    split_at(KEY("\2c\0\2s"), THIRD, 3);
     fleet_run(fleet, SECOND);
     return 0;
 }
@@ -259,12 +259,14 @@ void warm_up(uint32_t node) {
     }
 }
 
-void plant(struct command_mutation mutation) {
-    struct request *request =
-        prepare_commit(0, (struct command_commit){.mutation_count = 1, .mutations = &mutation});
-    gateway_start(node_core_gateway(fleet->nodes[1].core), &request->raw);
-    fleet->nodes[1].touched = true;
+void plant_commit(struct command_commit commit) {
+    struct request *request = prepare_commit(0, commit);
+    collection_admit_staged(service_of(1), &request->raw, GATEWAY_RATE_NEW);
     expect_end(wait_for(request), STATUS_OK, "");
+}
+
+void plant(struct command_mutation mutation) {
+    plant_commit((struct command_commit){.mutation_count = 1, .mutations = &mutation});
 }
 
 // --- Checks

@@ -35,6 +35,8 @@ struct request {
 int collection_setup(void **state);
 int collection_setup_whole(void **state);
 int collection_teardown(void **state);
+// Splits a shard at the key. The new one gets this ID and this leader.
+void split_at(struct slice key, uint64_t shard, uint32_t leader);
 
 // Returns zeroed memory.
 void *keep(size_t size);
@@ -66,7 +68,8 @@ void create_index(const char *name, const char *path, const char *type, bool is_
 void drop_index(const char *name);
 // Makes a gateway trust its cached schema. It leaves no document behind.
 void warm_up(uint32_t node);
-// Commits without the guard, as a cluster of release 0.5 would.
+// These commit without any check, as a cluster of release 0.5 would.
+void plant_commit(struct command_commit commit);
 void plant(struct command_mutation mutation);
 
 // --- Checks

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Raw commits, including those that the clients of release 0.5 send.
-#include "dataplane/base/cluster_version.h"
 #include "tests/unit/txn/collection/collection_fixture.h"
 
 #define GUARDED "INDEXED_COLLECTION"
@@ -143,63 +142,6 @@ TEST(test_a_guarded_commit_can_be_withdrawn) {
     collection_withdraw(node_core_collections(fleet->nodes[2].core), &request->raw);
     assert_true(request->has_ended);
     assert_int_not_equal(request->status, STATUS_OK);
-}
-
-static void as_upgraded(struct node_core_config *config) {
-    config->founded_version = CLUSTER_VERSION_COLLECTIONS - 1;
-}
-
-TEST(test_a_gateway_that_lags_behind_the_cluster_version_writes_no_document) {
-    struct fleet_node *node = &fleet->nodes[3];
-    fleet_stop(fleet, 3);
-    node->versions = (struct node_versions){.needed = CLUSTER_VERSION_COLLECTIONS,
-                                            .known = CLUSTER_VERSION_COLLECTIONS - 1};
-    node->holds_versions = true;
-    fleet->configure = as_upgraded;
-    fleet_start(fleet, 3);
-    fleet_run(fleet, 3000);
-    const struct command_mutation bob = put(doc_key("bob"), json("{'email':'a'}"));
-    const struct command_commit commit = {.mutation_count = 1, .mutations = &bob};
-    expect_end(wait_for(start_commit(3, 0, commit)), STATUS_UNAVAILABLE, "");
-    const struct command_mutation other = put(KEY("\2other\0"), LOW);
-    expect_end(wait_for(start_commit(
-                   3, 0, (struct command_commit){.mutation_count = 1, .mutations = &other})),
-               STATUS_OK, "");
-    node->holds_versions = false;
-    node->touched = true;
-    fleet_run(fleet, 100);
-    expect_end(wait_for(start_commit(3, 0, commit)), STATUS_INVALID_ARGUMENT, "DUPLICATE");
-}
-
-static int setup_before_upgrade(void **state) {
-    const uint32_t version = fleet_version;
-    fleet_version = CLUSTER_VERSION_COLLECTIONS - 1;
-    (void)collection_setup_whole(state);
-    fleet_version = version;
-    return 0;
-}
-
-static bool drops_gossip(enum peer_message_type type, struct slice body) {
-    (void)body;
-    return type == PEER_CATALOG;
-}
-
-// It cannot know whether an upgrade has excluded it.
-TEST_WITH(test_a_gateway_without_a_fresh_catalog_takes_only_documents_with_their_schema,
-          setup_before_upgrade, collection_teardown) {
-    const struct command_mutation ann = put(doc_key("ann"), json("{}"));
-    fleet->drops = drops_gossip;
-    fleet_run(fleet, 2 * SECOND);
-    expect_end(run_mutation(ann), STATUS_UNAVAILABLE, "");
-    expect_end(run_mutation(put(KEY("\2other\0"), LOW)), STATUS_OK, "");
-    expect_end(transact(now(), ann.key, &ann, 1), STATUS_OK, "");
-    const struct command_condition absent = {COMMAND_ABSENT, .key = SCHEMA_KEY};
-    const struct command_commit insertion = {
-        .condition_count = 1, .conditions = &absent, .mutation_count = 1, .mutations = &ann};
-    expect_end(wait_for(start_commit(1, 0, insertion)), STATUS_OK, "");
-    fleet->drops = NULL;
-    fleet_run(fleet, SECOND);
-    expect_end(run_mutation(ann), STATUS_OK, "");
 }
 
 // --- Limits

@@ -118,7 +118,6 @@ const char *verify(bool repairs) {
 }
 
 void plant_many(uint32_t count, struct command_mutation (*make)(uint32_t number)) {
-    static uint64_t id = UINT64_C(1) << 40;
     struct command_mutation *mutations = keep(PLANTED_MAX * sizeof(*mutations));
     for (uint32_t number = 0; number < count;) {
         struct command_commit commit = {.mutations = mutations};
@@ -127,10 +126,7 @@ void plant_many(uint32_t count, struct command_mutation (*make)(uint32_t number)
             mutations[commit.mutation_count] = make(number++);
             size += mutations[commit.mutation_count++].value.size;
         }
-        codec_store_u64(commit.txn.v, id++);
-        struct codec_writer w = fleet_writer(fleet);
-        command_commit_encode(&w, &commit);
-        assert_int_equal(fleet_call(fleet, 1, COMMAND_COMMIT, mutations[0].key), STATUS_OK);
+        plant_commit(commit);
     }
 }
 

@@ -13,6 +13,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
     ],
 ) for name in [
     "command_claim_test",
+    "command_collection_test",
     "command_commit_test",
     "command_completion_test",
     "command_expiry_test",

@@ -168,16 +168,6 @@ TEST(test_a_damaged_completion_is_corrupt) {
     }
 }
 
-TEST(test_only_a_name_and_the_word_schema_make_a_schema_key) {
-    assert_true(command_is_schema_key(KEY("\2users\0\2schema\0")));
-    assert_true(command_is_schema_key(KEY("\2\0\2schema\0")));
-    assert_true(command_is_schema_key(KEY("\2a\0\377b\0\2schema\0")));
-    assert_false(command_is_schema_key(KEY("\2users\0\2doc\0\2schema\0")));
-    assert_false(command_is_schema_key(KEY("\2users\0\2schema\0\25\1")));
-    assert_false(command_is_schema_key(KEY("\1users\0\2schema\0")));
-    assert_false(command_is_schema_key(KEY("\2schema\0")));
-}
-
 TEST(test_a_fence_without_a_cutoff_has_no_bytes_for_it) {
     struct command_fence fence = {.topics_version = 3, .gap_count = 1, .gaps = {{{4}, {5}}}};
     struct codec_writer w = codec_rewrite(&completed);

@@ -59,9 +59,12 @@ TEST(test_an_order_is_answered_once_an_earlier_prepare_is_resolved) {
                                       .value = SLICE_LITERAL("{}")};
     struct world_call call;
     struct world_call order;
+    static const uint32_t before_upgrade = CLUSTER_VERSION_COLLECTIONS - 1;
+    world_node(world, 1)->env.cluster_version = &before_upgrade;
     world_prepare(world_node(world, 1), &call, &change, 1000);
     world_run(world, 50);
     expect_end(&call, STATUS_OK);
+    world_node(world, 1)->env.cluster_version = NULL;
     raise_cutoff(&order, HLC_ZERO);
     assert_int_equal(order.ended, 0);
     const struct hlc_ts committed = hlc_add_us(leader_clock(), 1000000);
