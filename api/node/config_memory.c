@@ -40,18 +40,20 @@ struct node_config_memory node_config_fit_memory(struct node_config *self, uint6
                                                  uint64_t host_mb) {
     const uint64_t share_mb = min_u64(host_mb / self->nodes_per_host, cgroup_limit / MIB);
     const uint64_t usable_mb = self->memory_mb != 0 ? self->memory_mb : max_u64(share_mb, 1);
-    // Nobody has promised a large host to this node, so it must not admit commits of that scale.
-    const bool is_limited = self->memory_mb != 0 || cgroup_limit != UINT64_MAX ||
-                            self->nodes_per_host > 1 || host_mb < UNLIMITED_MB_MIN;
     const uint64_t mb = min_u64(max_u64(usable_mb, MEMORY_SCALE_MB_MIN), MEMORY_SCALE_MB_MAX);
-    // Nor may it fill such a host: a pod without a limit sees all of its worker's memory.
-    const bool is_promised = is_limited || config__is_explicit(self, &self->nodes_per_host);
+    // A larger limit admits larger commits, so a mere share of the host only lowers the defaults.
+    const bool is_stated = self->memory_mb != 0 || cgroup_limit != UINT64_MAX;
+    const uint64_t implied_mb =
+        usable_mb < UNLIMITED_MB_MIN ? min_u64(usable_mb, MEMORY_SCALE_MB_MAX) : 0;
+    // The cache fills no host unasked: a pod without a limit sees all of its worker's memory.
+    const bool is_promised = is_stated || implied_mb != 0 || self->nodes_per_host > 1 ||
+                             config__is_explicit(self, &self->nodes_per_host);
     set_default(self, &self->cache_mb, cache_mb(is_promised ? usable_mb : mb));
     set_default(self, &self->write_buffer_mb,
                 memory_share(MEMORY_MEMTABLES, mb) * 4 / MEMTABLE_QUARTERS / MIB);
     set_default(self, &self->max_inflight_bytes, max_u64(mb / 32, PROPOSALS_MB_MIN) * MIB);
     return (struct node_config_memory){
-        .limit_mb = is_limited ? usable_mb : 0,
+        .limit_mb = is_stated ? usable_mb : implied_mb,
         .usable_mb = usable_mb,
         .log_write_buffer_size = memory_share(MEMORY_LOG_INDEX, mb),
         .open_calls_max = config__is_explicit(self, &self->max_inflight_calls)

@@ -144,10 +144,22 @@ TEST(test_config_a_small_or_shared_host_is_a_memory_limit) {
     assert_int_equal(node_config_fit_memory(&config, UINT64_MAX, 1024).limit_mb, 1024);
     assert_int_equal(config.cache_mb, 128);
     config.nodes_per_host = 4;
-    assert_int_equal(node_config_fit_memory(&config, UINT64_MAX, HOST_MB).limit_mb, 16384);
-    assert_int_equal(config.cache_mb, 3840);
+    assert_int_equal(node_config_fit_memory(&config, UINT64_MAX, 4096).limit_mb, 1024);
     assert_int_equal(node_config_fit_memory(&config, UINT64_C(32) << 30, HOST_MB).limit_mb, 16384);
     assert_int_equal(node_config_fit_memory(&config, UINT64_C(3) << 30, HOST_MB).limit_mb, 3072);
+}
+
+// The limit on the sets that a commit changes grows with any memory limit above 2 GiB.
+TEST(test_config_a_share_of_the_host_admits_no_more_than_no_limit) {
+    struct node_config config = parsed(BASE);
+    for (config.nodes_per_host = 1; config.nodes_per_host <= 4; config.nodes_per_host++) {
+        for (uint64_t host_mb = 2048; host_mb <= HOST_MB; host_mb += 512) {
+            assert_in_range(node_config_fit_memory(&config, UINT64_MAX, host_mb).limit_mb, 0, 2048);
+        }
+    }
+    config.nodes_per_host = 4;
+    assert_int_equal(node_config_fit_memory(&config, UINT64_MAX, HOST_MB).limit_mb, 0);
+    assert_int_equal(config.cache_mb, 3840);
 }
 
 TEST(test_config_explicit_memory_settings_win) {
