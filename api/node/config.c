@@ -420,7 +420,7 @@ enum status node_config_gather(const struct node_config_source *source, struct n
     if (source->path != NULL && config__find_own_file(source, path)) {
         const enum status st =
             read_source(&(struct node_config_source){.path = path, .sets = source->sets}, out, err);
-        if (st == STATUS_OK) { config__count_own_files(path, out); }
+        if (st == STATUS_OK) { config__count_host_nodes(path, out); }
         return st;
     }
     struct node_config config;

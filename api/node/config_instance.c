@@ -3,6 +3,7 @@
 // so that no two can collide and a setting is changed in one place. The first node uses the file as
 // it is, which lets a host with one node gain more without moving any data.
 #include "api/node/config_internal.h"
+#include "dataplane/base/mem.h"
 
 #include <errno.h>
 #include <glob.h>
@@ -10,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { PORT_STEP = 10, NAME_SIZE_MAX = 64 };
@@ -31,12 +33,41 @@ bool config__find_own_file(const struct node_config_source *source,
     return access(out, F_OK) == 0 || errno != ENOENT;
 }
 
-void config__count_own_files(const char *path, struct node_config *config) {
+static bool find_data_dir(const char *path, struct stat *out) {
+    struct node_config *config = mem_alloc(sizeof(*config));
+    struct err err;
+    const bool exists =
+        node_config_gather(&(struct node_config_source){.path = path}, config, &err) == STATUS_OK &&
+        stat(config->data_dir, out) == 0;
+    mem_free(config);
+    return exists;
+}
+
+static bool is_listed(const struct stat *list, uint64_t count, const struct stat *directory) {
+    for (uint64_t i = 0; i < count; i++) {
+        if (list[i].st_dev == directory->st_dev && list[i].st_ino == directory->st_ino) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// A host may hold the files of a whole cluster, but has data directories only for its own nodes.
+void config__count_host_nodes(const char *path, struct node_config *config) {
     if (config__is_explicit(config, &config->nodes_per_host)) { return; }
     char pattern[NODE_CONFIG_PATH_SIZE_MAX];
     name_own_file(path, "*", pattern);
     glob_t files = {0};
-    if (glob(pattern, GLOB_NOSORT, NULL, &files) == 0) { config->nodes_per_host = files.gl_pathc; }
+    (void)glob(pattern, GLOB_NOSORT, NULL, &files);
+    struct stat *directories = mem_alloc_array(files.gl_pathc + 1, sizeof(*directories));
+    (void)stat(config->data_dir, &directories[0]);  // a new node counts too
+    uint64_t count = 1;
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        count += find_data_dir(files.gl_pathv[i], &directories[count]) &&
+                 !is_listed(directories, count, &directories[count]);
+    }
+    config->nodes_per_host = count;
+    mem_free(directories);
     globfree(&files);
 }
 

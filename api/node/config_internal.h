@@ -60,8 +60,8 @@ bool config__is_explicit(const struct node_config *self, const uint64_t *field);
 // Returns whether the instance has a file of its own, and that file's path.
 bool config__find_own_file(const struct node_config_source *source,
                            char out[NODE_CONFIG_PATH_SIZE_MAX]);
-// Makes the number of such files beside `path` the default of nodes_per_host.
-void config__count_own_files(const char *path, struct node_config *config);
+// Sets the default of nodes_per_host from the data directories that such files beside `path` name.
+void config__count_host_nodes(const char *path, struct node_config *config);
 // Turns the configuration of the host's first node into that of a numbered instance.
 NODISCARD enum status config__derive_instance(const char *name, struct node_config *config,
                                               struct err *err);

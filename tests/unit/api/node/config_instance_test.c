@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static struct node_config config;
@@ -97,6 +98,7 @@ TEST(test_a_derived_path_must_fit) {
 TEST(test_instances_with_their_own_files_share_the_host_equally) {
     put("node-a.yaml", "data_dir: a\n");
     put("node-2.yaml", "data_dir: two\nnodes_per_host: 5\n");
+    assert_int_equal(mkdir("two", 0700), 0);
     assert_int_equal(load("a"), STATUS_OK);
     assert_string_equal(config.data_dir, "a");
     assert_int_equal(config.nodes_per_host, 2);
@@ -105,4 +107,21 @@ TEST(test_instances_with_their_own_files_share_the_host_equally) {
     assert_string_equal(config.data_dir, "two");
     assert_string_equal(config.listen_rpc, "127.0.0.1:7401");
     assert_int_equal(config.nodes_per_host, 5);
+}
+
+TEST(test_the_files_of_other_hosts_take_no_share) {
+    put("node-m1a.yaml", "data_dir: a\n");
+    put("node-m2a.yaml", "data_dir: a/\n");
+    put("node-m1b.yaml", "data_dir: b\n");
+    put("node-m2b.yaml", "data_dir: ./b\n");
+    put("node-m3c.yaml", "data_dir: c\n");
+    put("node-old.yaml", "data_dir: [\n");
+    assert_int_equal(load("m1a"), STATUS_OK);
+    assert_int_equal(config.nodes_per_host, 1);
+    assert_int_equal(mkdir("a", 0700), 0);
+    assert_int_equal(load("m1a"), STATUS_OK);
+    assert_int_equal(config.nodes_per_host, 1);
+    assert_int_equal(mkdir("b", 0700), 0);
+    assert_int_equal(load("m1a"), STATUS_OK);
+    assert_int_equal(config.nodes_per_host, 2);
 }
