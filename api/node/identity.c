@@ -13,6 +13,7 @@
 #include "api/node/identity.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 
 #include <dirent.h>
@@ -468,6 +469,25 @@ void identity_condemn(struct identity *self) {
     (void)fsync(fd);
     (void)close(fd);
     (void)fsync(self->dir_fd);
+}
+
+// The low bits are a checksum of the address, so the file needs no field for it.
+static uint64_t bound_to(uint64_t incarnation, const char *address) {
+    const uint64_t random = incarnation & ~(uint64_t)UINT16_MAX;
+    return random | (1 + hash64(slice_from_string(address), random) % UINT16_MAX);
+}
+
+enum status identity_bind(struct identity *self, const char *address, struct err *err) {
+    if (self->founded || self->incarnation == bound_to(self->incarnation, address)) {
+        return STATUS_OK;
+    }
+    struct identity next = *self;
+    next.incarnation = 0;
+    enum status st = draw_incarnation(&next, err);
+    next.incarnation = bound_to(next.incarnation, address);
+    if (st == STATUS_OK) { st = identity_store(&next, err); }
+    if (st == STATUS_OK) { *self = next; }
+    return st;
 }
 
 uint64_t identity_incarnation(const struct identity *self) {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // identity.h - the data directory of a node: its lock, and the file that says who the node is.
-// Invariants: at most one process has a directory open; the incarnation never changes and the boot
-//             number grows by one with each open, durably before the open returns; once founded, a
-//             cluster is never replaced; a file that cannot be trusted is never overwritten.
+// Invariants: at most one process has a directory open; the boot number grows by one with each
+//             open, durably before the open returns; once founded, neither the cluster nor the
+//             incarnation is ever replaced; a file that cannot be trusted is never overwritten.
 // Ownership:  identity_close gives the lock back and frees the identity.
 // Thread:     any one; identity_found blocks on the disk.
 // See:        api/node/README.md; tests/unit/api/node/identity_test.c
@@ -57,6 +57,10 @@ NODISCARD enum status identity_replace_file(const struct identity *self, const c
 // process has opened it since, which then is the later state.
 void identity_condemn(struct identity *self);
 
+// Gives a node that has not joined a new incarnation if its peer address has changed, because the
+// directory may be one of several copies from a machine image. With the same address it keeps the
+// incarnation, for which a cluster may have reserved an ID. Errors as for identity_keep_versions.
+NODISCARD enum status identity_bind(struct identity *self, const char *address, struct err *err);
 // Random, of the directory; never 0.
 uint64_t identity_incarnation(const struct identity *self);
 // How often the directory was opened, this time included; from 1.

@@ -442,6 +442,10 @@ static enum status open_threads(struct node *self, struct err *err) {
 }
 
 static enum status open_transport(struct node *self, struct err *err) {
+    const char *advertised = self->options.peer_advertise;
+    const enum status st = identity_bind(
+        self->identity, advertised != NULL ? advertised : self->options.peer_listen, err);
+    if (st != STATUS_OK) { return st; }
     struct transport_config config = {
         .loop = self->loop,
         .identity = {.boot = identity_boot(self->identity),

@@ -44,6 +44,22 @@ class FoundTest(unittest.TestCase):
         self.assertRegex(done.stdout, r"\Akeyspace t, id \d+, 3 replicas\nmode strict\n8 shards, split at 3 8 L a e l r\n\Z")
         self.assertEqual(done.stderr, "")
 
+    def test_a_machine_image_may_hold_a_node_that_has_not_joined(self):
+        with contextlib.ExitStack() as stack:
+            cluster = Cluster(4)
+            stack.callback(cluster.__exit__, None, None, None)
+            original, *clones = cluster.nodes
+            original.start()
+            original.admin.ClusterStatus(pb.ClusterStatusRequest(), timeout=60, wait_for_ready=True)
+            original.stop()
+            for node in clones:
+                shutil.copytree(original.data, node.data)
+            for node in cluster.nodes:
+                node.start()
+            cli("cluster", "init", "--replicas", "3", address=original.rpc, timeout=60)
+            cluster.wait_until_whole()
+            self.assertEqual(len(cluster.node_ids()), 4)
+
     def test_a_silent_seed_needs_a_number(self):
         one, two, three = self.nodes()
         one.start()

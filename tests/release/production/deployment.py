@@ -31,8 +31,8 @@ class Deployment:
         """Installs the package, makes the hosts as copies of the root, and moves the calling thread into the root's network."""
         self.root, self.folder = root, root.path / "srv"
         root.install(made("lightcone_*.deb"))
-        # The copies must not share a node's identity, and no file may change while it is copied.
-        root.run("sh", "-ec", "systemctl stop lightcone; rm -r /var/lib/lightcone; journalctl --relinquish-var")
+        # No file may change while it is copied.
+        root.run("sh", "-ec", "systemctl stop lightcone; journalctl --relinquish-var")
         self.hosts = [Host(root, number, region) for number, region in enumerate(REGIONS, 1)]
         self.nodes = [it for host in self.hosts for it in host.nodes]
         self.addresses = ",".join(it.rpc for it in self.nodes)

@@ -173,6 +173,30 @@ static void test_identity_new_directory_another_incarnation(void **state) {
     identity_close(identity);
 }
 
+static uint64_t incarnation_at(const struct fixture *f, const char *address) {
+    struct identity *identity = open_ok(f);
+    assert_int_equal(identity_bind(identity, address, NULL), STATUS_OK);
+    const uint64_t incarnation = identity_incarnation(identity);
+    identity_close(identity);
+    return incarnation;
+}
+
+// Goal: copies of an unjoined directory are different nodes. A node that restarts before its
+// WELCOME, or moves after it, stays the same one.
+static void test_identity_follows_the_address_until_it_joins(void **state) {
+    struct fixture *f = *state;
+    const uint64_t first = incarnation_at(f, "image:7400");
+    assert_true(incarnation_at(f, "image:7400") == first);
+    const uint64_t second = incarnation_at(f, "clone:7400");
+    assert_true(second != first);
+    assert_true(incarnation_at(f, "clone:7400") == second);
+    struct identity *identity = open_ok(f);
+    const struct join_cluster cluster = make_cluster();
+    assert_int_equal(identity_found(identity, &cluster, NULL), STATUS_OK);
+    identity_close(identity);
+    assert_true(incarnation_at(f, "moved:7400") == second);
+}
+
 static void test_identity_founded_once_and_kept(void **state) {
     struct fixture *f = *state;
     struct identity *identity = open_ok(f);
@@ -579,6 +603,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         IDENTITY_TEST(test_identity_new_directory_is_created_and_counts_boots),
         IDENTITY_TEST(test_identity_new_directory_another_incarnation),
+        IDENTITY_TEST(test_identity_follows_the_address_until_it_joins),
         IDENTITY_TEST(test_identity_says_which_programs_may_open_it),
         IDENTITY_TEST(test_identity_keeps_versions),
         IDENTITY_TEST(test_identity_founded_once_and_kept),
