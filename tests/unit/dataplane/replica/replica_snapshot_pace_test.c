@@ -54,3 +54,19 @@ TEST(test_chunks_get_a_seventh_of_a_saturated_loop) {
 TEST(test_a_turn_stays_short_after_a_long_one) {
     assert_in_range(share_of(UINT64_C(200) * MS, 0, 1), 1, 4);
 }
+
+TEST(test_a_stall_during_a_chunk_delays_the_next_one_by_a_second_at_most) {
+    struct replica_outgoing outgoing[REPLICA_SNAPSHOTS_MAX] = {0};
+    struct replica_incoming incoming[REPLICA_SNAPSHOTS_MAX] = {0};
+    const struct env env = {.monotonic_ns = read_clock};
+    struct replica_table table = {.config.env = &env, .outgoing = outgoing, .incoming = incoming};
+    const uint64_t begun_ns = UINT64_C(5000) * MS;
+    replica_table_note_busy(&table, begun_ns, begun_ns);
+    now_ns = begun_ns + UINT64_C(70) * MS;
+    assert_int_equal(replica__chunk_due(&table, begun_ns, begun_ns), begun_ns + UINT64_C(500) * MS);
+    for (uint64_t stall_ms = 200; stall_ms < 30000; stall_ms *= 2) {
+        now_ns = begun_ns + stall_ms * MS;
+        assert_in_range(replica__chunk_due(&table, begun_ns, begun_ns), begun_ns,
+                        now_ns + UINT64_C(1000) * MS);
+    }
+}
