@@ -4,6 +4,7 @@
 #include "dataplane/base/memory_shares.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
+#include "txn/apply/apply_transfers.h"
 #include "txn/collection/collection.h"
 #include "txn/gateway/gateway_rate.h"
 
@@ -53,7 +54,7 @@ void node_memory_publish(struct node_core *core) {
     set_used(MEMORY_LOG_CACHE, usage.cache_size - min_u64(usage.cache_size, usage.proposals_size));
     set_used(MEMORY_PROPOSALS, usage.proposals_size);
     set_used(MEMORY_LOG_WRITES, WRITE_COPIES * usage.unsynced_size);
-    set_used(MEMORY_SNAPSHOTS, usage.snapshot_size);
+    set_used(MEMORY_SNAPSHOTS, usage.snapshot_size + apply_read_ahead_size(node_core_apply(core)));
     set_used(MEMORY_CHANGES, changes_memory_size(node_core_changes(core)));
     set_used(MEMORY_OUTBOX, dispatch_memory_size(node_core_dispatch(core)));
     set_used(MEMORY_COLLECTIONS, collection_memory_size(node_core_collections(core)));

@@ -54,12 +54,18 @@ const struct shard_descriptor *replica_descriptor(const struct replica *self) {
     return &self->descriptor;
 }
 
+// The header has only the size of the sender's files.
+static uint64_t expected_size(const struct replica_incoming *in) {
+    if (in->state != REPLICA_INCOMING_INGESTING) { return in->bytes; }
+    return in->header.total > in->bytes ? in->header.total : 0;
+}
+
 static void snapshot_frontiers(const struct replica *self, struct replica_frontiers *out) {
     const struct replica_incoming *in = replica__incoming_of(self);
     out->snapshot_in = in != NULL;
     out->snapshot_staged = in != NULL && in->kept != 0;
     out->snapshot_in_bytes = in == NULL ? 0 : in->bytes;
-    out->snapshot_in_total = in == NULL ? 0 : in->header.total;
+    out->snapshot_in_total = in == NULL ? 0 : expected_size(in);
     for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX; i++) {
         const struct replica_outgoing *sending = &self->table->outgoing[i];
         if (sending->replica != self) { continue; }

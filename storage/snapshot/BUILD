@@ -10,6 +10,7 @@ lightcone_cc_library(
     hdrs = [
         "snapshot.h",
         "snapshot_compress.h",
+        "snapshot_progress.h",
     ],
     visibility = ["//visibility:public"],
     deps = [

@@ -8,13 +8,15 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "storage/snapshot/snapshot_internal.h"
 
-enum { PAYLOAD_SIZE_MAX = 1 << 30 };
+enum { PAYLOAD_SIZE_MAX = 1 << 30, CHUNKS_PER_ESTIMATE = 8 };
 
 struct state_export {
+    struct engine *engine;
     struct snapshot__spans spans;
     struct engine_cursor *cursors[SNAPSHOT_SPANS_MAX];
     uint32_t sought;  // cursors that have been positioned
@@ -27,6 +29,7 @@ struct state_export {
     bool ended;
     bool skips_empty;
     bool compresses;
+    uint8_t percent;  // 0 = unknown
     struct mvcc_sieve sieve;
     // The last record of the latest chunk: its key lies in payload, before end_at.
     uint32_t end_span;
@@ -79,6 +82,7 @@ struct state_export *snapshot_export_open_with(const struct snapshot_range *rang
                                : engine_cursor_create_below(range->engine, range->spans[i].family,
                                                             range->spans[i].end);
     }
+    self->engine = range->engine;
     self->kind = range->kind;
     self->meta = bytes_copy(meta);
     buf_init(&self->payload, PAYLOAD_SIZE_MAX);
@@ -183,6 +187,24 @@ static void put_head(const struct state_export *self, uint32_t number, struct co
     codec_put_u8(w, (uint8_t)self->spans.count);
 }
 
+// Only the position in the store's files tells how far the stream is: their size predicts neither
+// that of the records, nor how well those compress.
+static void estimate_percent(struct state_export *self) {
+    uint64_t passed = 0;
+    uint64_t total = 0;
+    for (uint32_t i = 0; i < self->spans.count; i++) {
+        const struct snapshot__span *span = &self->spans.items[i];
+        const struct slice start = bytes_slice(span->start);
+        if (i == self->span) {
+            passed = total + engine_approximate_size(self->engine, span->family, start,
+                                                     engine_cursor_key(self->cursors[i]));
+        }
+        total += engine_approximate_size(self->engine, span->family, start, bytes_slice(span->end));
+    }
+    const uint64_t percent = min_u64(100 * passed / max_u64(total, 1), SNAPSHOT_PERCENT_MAX);
+    self->percent = (uint8_t)max_u64(self->percent, percent);
+}
+
 static enum status build(struct state_export *self, uint32_t size_max) {
     struct codec_writer w;
     buf_reset(&self->payload);
@@ -197,7 +219,10 @@ static enum status build(struct state_export *self, uint32_t size_max) {
     if (self->ended) {
         codec_put_u64(&w, self->count);
         codec_put_u64(&w, self->sum);
+    } else if (self->compresses && self->number % CHUNKS_PER_ESTIMATE == 0) {
+        estimate_percent(self);
     }
+    if (self->percent > 0) { codec_put_u8(&w, self->percent); }
     ASSERT(w.status == STATUS_OK);
     self->number++;
     return codec_seal(&self->chunk, SNAPSHOT_VERSION, self->kind, buf_slice(&self->payload));
@@ -232,6 +257,7 @@ enum status snapshot_export_brief(const struct state_export *self, struct buf *o
     codec_put_slice(&w, slice_make(end, empty ? 0 : self->end_size));
     codec_put_u64(&w, self->count);
     codec_put_u64(&w, self->sum);
+    if (self->percent > 0) { codec_put_u8(&w, self->percent); }
     enum status st = w.status;
     if (st == STATUS_OK) {
         st = codec_seal(out, SNAPSHOT_VERSION, (uint8_t)(self->kind | SNAPSHOT_BRIEF),

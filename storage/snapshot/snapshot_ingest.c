@@ -23,6 +23,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "storage/snapshot/snapshot_internal.h"
+#include "storage/snapshot/snapshot_progress.h"
 
 enum phase { EXPECTS_FIRST, EXPECTS_MORE, COMPLETE, FAILED };
 
@@ -45,6 +46,7 @@ struct snapshot_ingest {
     struct buf last_key;  // likewise
     struct buf meta;
     uint32_t compared_count;  // of whole chunks
+    uint8_t percent;
     // Only snapshot_ingest_write changes these, and it reads nothing that a comparison changes.
     uint32_t written_count;
     bool write_failed;
@@ -114,6 +116,19 @@ bool snapshot_ingest_is_complete(const struct snapshot_ingest *self) {
 
 struct slice snapshot_ingest_meta(const struct snapshot_ingest *self) {
     return buf_slice(&self->meta);
+}
+
+uint32_t snapshot_ingest_percent(const struct snapshot_ingest *self) {
+    return self->percent;
+}
+
+static enum status take_tail(struct snapshot_ingest *self, struct codec_reader *r) {
+    if (codec_remaining(r) > 0) {
+        const uint8_t percent = codec_get_u8(r);
+        if (percent == 0 || percent > SNAPSHOT_PERCENT_MAX) { return STATUS_CORRUPT; }
+        self->percent = percent;
+    }
+    return codec_finish(r);
 }
 
 static enum status take_head(struct snapshot_ingest *self, struct codec_reader *r) {
@@ -196,7 +211,7 @@ static enum status take_body(struct snapshot_ingest *self, struct snapshot__stoc
         const enum status st = take_record(self, stock, tag - 1u, r);
         if (st != STATUS_OK) { return st; }
     }
-    return stock->status == STATUS_OK ? codec_finish(r) : stock->status;
+    return stock->status == STATUS_OK ? take_tail(self, r) : stock->status;
 }
 
 // The payload of a chunk or of one in brief, behind its head.
@@ -286,7 +301,7 @@ struct brief {
     uint64_t sum;
 };
 
-static enum status read_brief(const struct snapshot_ingest *self, struct codec_reader *r,
+static enum status read_brief(struct snapshot_ingest *self, struct codec_reader *r,
                               struct brief *out) {
     const uint8_t tag = codec_get_u8(r);
     const uint8_t span = codec_get_u8(r);
@@ -295,7 +310,7 @@ static enum status read_brief(const struct snapshot_ingest *self, struct codec_r
     out->key = codec_get_slice(r, SNAPSHOT_KEY_SIZE_MAX);
     out->count = codec_get_u64(r);
     out->sum = codec_get_u64(r);
-    const enum status st = codec_finish(r);
+    const enum status st = take_tail(self, r);
     if (st != STATUS_OK) { return st; }
     if (!out->last && tag != SNAPSHOT_CHUNK_ENDS) { return STATUS_CORRUPT; }
     return out->empty || is_in_place(self, out->span, out->key) ? STATUS_OK : STATUS_CORRUPT;

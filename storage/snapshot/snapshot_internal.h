@@ -16,6 +16,7 @@
 //   records:  u8 span + 1 | slice key | slice value     ascending by span, then key
 //   u8 0 (more follow) or 255 (the last chunk)
 //   the last: u64 count of all records | u64 their sum
+//   from cluster version 14, if it is known: u8 percentage of the snapshot up to here, 1 to 99
 //
 // A compressed chunk is an envelope of version 2 around all of that, so that the inner checksum
 // covers the codec as well:
@@ -29,6 +30,7 @@
 //   u8 0 or 255, as above: behind the last chunk there is nothing up to the end of all spans
 //   u8 span + 1 | slice key     of its last record; 0 and empty = it has none
 //   u64 count of all records up to it | u64 their sum
+//   u8 percentage, as above
 enum {
     SNAPSHOT_BRIEF = 0x80,  // added to the kind
     SNAPSHOT_VERSION = 1,
@@ -36,6 +38,7 @@ enum {
     SNAPSHOT_EXPANDED_SIZE_MAX = 18 << 20,  // the largest chunk that replicas send
     SNAPSHOT_CHUNK_ENDS = 0,
     SNAPSHOT_STREAM_ENDS = 255,
+    SNAPSHOT_PERCENT_MAX = 99,
 };
 
 struct snapshot__span {

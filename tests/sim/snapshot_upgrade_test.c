@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The cluster is upgraded in the middle of a snapshot, which goes on compressed.
+// Compressed snapshots: after an upgrade in the middle of one, and in the shard's status.
 #include "controlplane/catalog/catalog.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
@@ -11,10 +11,11 @@ enum { RECEIVER = 3, PAIRS = 100, VALUE_SIZE = 2000, BYTES_PER_S = 40000 };
 
 static struct fleet *fleet;
 static uint64_t shard;
+static uint64_t bytes_per_s;
 
 static void configure(struct node_core_config *config) {
     config->snapshot_chunk_size = 8 << 10;
-    config->snapshot_bytes_per_s = BYTES_PER_S;
+    config->snapshot_bytes_per_s = bytes_per_s;
     config->operates = false;
 }
 
@@ -33,11 +34,12 @@ static struct replica_frontiers frontiers_of(uint32_t node) {
     return out;
 }
 
-static void start(void) {
+static void start(uint32_t version, uint64_t rate) {
     static const uint8_t value[VALUE_SIZE];
     uint8_t keys[2][6];
     log_set_level(LOG_LEVEL_ERROR);
-    fleet_version = CLUSTER_VERSION_SNAPSHOT_STREAMS - 1;
+    bytes_per_s = rate;
+    fleet_version = version;
     fleet = fleet_create(3);
     fleet->configure = configure;
     fleet->trim_lag_max = 4;
@@ -70,7 +72,7 @@ static void on_upgraded(struct node_upgrade_call *call, enum status status, stru
 
 TEST(test_a_transfer_goes_on_compressed_after_an_upgrade) {
     mark_reset_all();
-    start();
+    start(CLUSTER_VERSION_SNAPSHOT_STREAMS - 1, BYTES_PER_S);
     for (uint32_t i = 0; frontiers_of(RECEIVER).snapshot_in_bytes < BYTES_PER_S; i++) {
         assert_in_range(i, 0, 100);
         fleet_run(fleet, 100);
@@ -89,5 +91,36 @@ TEST(test_a_transfer_goes_on_compressed_after_an_upgrade) {
     fleet_run(fleet, 1000);
     assert_int_equal(frontiers_of(RECEIVER).health, RAFT_WHOLE);
     assert_int_equal(frontiers_of(RECEIVER).applied, frontiers_of(1).applied);
+    fleet_destroy(fleet);
+}
+
+static uint64_t shown_percent;
+
+static void on_status(struct node_status_call *call, const struct node_replica_status *items,
+                      uint32_t count) {
+    (void)call;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct replica_frontiers *shown = &items[i].frontiers;
+        if (items[i].node.v != RECEIVER || shown->snapshot_in_total == 0) { continue; }
+        const uint64_t percent = 100 * shown->snapshot_in_bytes / shown->snapshot_in_total;
+        assert_in_range(percent, shown_percent, 100);
+        shown_percent = percent;
+    }
+}
+
+TEST(test_the_status_of_a_compressed_transfer_rises_to_its_end) {
+    static struct node_status_call call;
+    start(CLUSTER_VERSION_SNAPSHOT_STREAMS, BYTES_PER_S / 10);
+    uint32_t steps_midway = 0;
+    for (uint32_t i = 0; frontiers_of(RECEIVER).applied < frontiers_of(1).applied; i++) {
+        assert_in_range(i, 0, 2000);
+        call = (struct node_status_call){{shard}, .done = on_status};
+        assert_int_equal(node_core_shard_status(fleet->nodes[1].core, &call), STATUS_OK);
+        fleet->nodes[1].touched = true;
+        fleet_run(fleet, 100);
+        steps_midway += shown_percent > 20 && shown_percent < 80;
+    }
+    assert_true(steps_midway > 0);
+    assert_in_range(shown_percent, 80, 100);
     fleet_destroy(fleet);
 }

@@ -6,11 +6,13 @@
 #include "txn/apply/apply_export.h"
 
 #include "dataplane/base/mem.h"
+#include "txn/apply/apply_transfers.h"
 
 enum {
     CHUNK_SIZE_MAX = 1 << 30,
     JOB_CHUNKS_MAX = 8,
     JOB_SIZE_IN_CHUNKS = 4,  // a job ends when its output is as large as so many full chunks
+    BUFFER_COUNT = 3,        // in which a chunk is built
     RING_SIZE = 2 * JOB_CHUNKS_MAX,
 };
 
@@ -31,6 +33,7 @@ struct apply_export {
     uint64_t given;
     uint64_t ready;
     uint64_t ready_size;
+    uint64_t charged_size;  // its part of read_ahead_size
     // The job's, while it runs:
     struct state_export *view;
     uint32_t size_max;
@@ -127,6 +130,15 @@ static enum status give(struct apply_export *self, struct buf *out, bool *out_la
     return STATUS_OK;
 }
 
+static void charge(struct apply *apply, struct apply_export *self, uint64_t size) {
+    apply->read_ahead_size += size - self->charged_size;
+    self->charged_size = size;
+}
+
+uint64_t apply_read_ahead_size(const struct apply *self) {
+    return self->read_ahead_size;
+}
+
 static enum status port_export_next(void *ctx, struct state_export *state, uint32_t size_max,
                                     struct buf *out, bool *out_last) {
     const struct jobs *jobs = apply_jobs(ctx);
@@ -135,6 +147,8 @@ static enum status port_export_next(void *ctx, struct state_export *state, uint3
     if (jobs == NULL) { return snapshot_export_next(self->view, size_max, out, out_last); }
     const enum status st = give(self, out, out_last);
     read_ahead(jobs, self, size_max);
+    const uint64_t reserved_chunks = BUFFER_COUNT + (self->running ? JOB_SIZE_IN_CHUNKS : 0);
+    charge(ctx, self, self->ready_size + reserved_chunks * size_max);
     return st;
 }
 
@@ -152,7 +166,7 @@ static void port_export_compress(void *ctx, struct state_export *state) {
 
 static void port_export_close(void *ctx, struct state_export *state) {
     struct apply_export *self = (struct apply_export *)(void *)state;
-    (void)ctx;
+    charge(ctx, self, 0);
     if (self->running) {
         job_abandon(&self->job);
     } else {

@@ -6,7 +6,9 @@
 // A brief is handled alone, because what follows it depends on its verdict.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "storage/snapshot/snapshot_progress.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_transfers.h"
 
 enum {
     RING_SIZE = 16,
@@ -31,6 +33,9 @@ struct queue {
     uint64_t compared;
     uint64_t submitted;
     uint64_t queued;
+    uint32_t percent;
+    struct apply *charged;  // whose read_ahead_size includes charged_size; NULL at first
+    uint64_t charged_size;
 };
 
 static struct queue *queue_of(struct apply_ingest *ingest) {
@@ -72,6 +77,7 @@ static void done(struct job *job) {
     struct queue *self = (struct queue *)(void *)job;
     self->ingest.running = false;
     self->ready = self->compared;
+    self->percent = snapshot_ingest_percent(self->ingest.stream);
     if (job_is_abandoned(job)) { destroy(self); }
 }
 
@@ -88,13 +94,27 @@ void apply__ingest_start(struct apply_shard *shard, const struct snapshot_range 
     buf_init(&self->seen.prepared_keys, SIZE_MAX / 2);
 }
 
+static void charge(struct apply *apply, struct queue *self, uint64_t size) {
+    apply->read_ahead_size += size - self->charged_size;
+    self->charged = apply;
+    self->charged_size = size;
+}
+
 void apply__ingest_stop(struct apply_shard *shard) {
-    if (shard->ingest != NULL && shard->ingest->running) {
-        job_abandon(&shard->ingest->job);
-    } else if (shard->ingest != NULL) {
-        destroy(queue_of(shard->ingest));
-    }
+    struct queue *self = queue_of(shard->ingest);
+    if (self == NULL) { return; }
     shard->ingest = NULL;
+    if (self->charged != NULL) { charge(self->charged, self, 0); }
+    if (self->ingest.running) {
+        job_abandon(&self->ingest.job);
+    } else {
+        destroy(self);
+    }
+}
+
+uint32_t apply_ingest_percent(struct apply *self, struct shard_id id) {
+    const struct queue *queue = queue_of(apply__shard(self, id)->ingest);
+    return queue != NULL ? queue->percent : 0;
 }
 
 static void enqueue(struct queue *self, struct bytes *bytes, bool is_brief) {
@@ -103,21 +123,26 @@ static void enqueue(struct queue *self, struct bytes *bytes, bool is_brief) {
         (struct chunk){bytes, .batch = is_brief ? NULL : engine_batch_create(self->engine)};
 }
 
-// A job that is refused is submitted again with the next call.
-static void compare_ahead(const struct jobs *jobs, struct queue *self) {
-    if (self->ingest.running || self->ready == self->queued) { return; }
-    uint64_t size = 0;
-    for (uint64_t i = self->written; i < self->ready; i++) {
-        size += batch_size(&self->ring[i % RING_SIZE]);
-    }
-    if (size >= BATCHES_SIZE_MAX) { return; }
+static void submit(const struct jobs *jobs, struct queue *self) {
     self->submitted = self->queued;
     if (jobs != NULL) {
         self->ingest.running = jobs_submit(jobs, &self->ingest.job) == STATUS_OK;
     } else {
         run(&self->ingest.job);
-        self->ready = self->compared;
+        done(&self->ingest.job);
     }
+}
+
+// A job that is refused is submitted again with the next call.
+static void compare_ahead(struct apply *apply, struct queue *self) {
+    uint64_t size = 0;
+    for (uint64_t i = self->written; i < self->ready; i++) {
+        size += batch_size(&self->ring[i % RING_SIZE]);
+    }
+    if (!self->ingest.running && self->ready < self->queued && size < BATCHES_SIZE_MAX) {
+        submit(apply_jobs(apply), self);
+    }
+    charge(apply, self, size + (self->ingest.running ? BATCHES_SIZE_MAX : 0));
 }
 
 static bool port_ingest_ahead(void *ctx, struct shard_id id, struct bytes *chunk) {
@@ -135,7 +160,7 @@ static enum status port_ingest_brief(void *ctx, struct shard_id id, struct slice
     struct queue *self = queue_of(shard->ingest);
     ASSERT((shard->hollow || shard->staged) && self != NULL);
     if (self->written == self->queued) { enqueue(self, bytes_copy(bytes), out_verdict != NULL); }
-    compare_ahead(apply_jobs(ctx), self);
+    compare_ahead(ctx, self);
     if (self->written == self->ready) { return STATUS_NOT_CACHED; }
     struct chunk *chunk = &self->ring[self->written++ % RING_SIZE];
     ASSERT((chunk->batch == NULL) == (out_verdict != NULL) && chunk->bytes->size == bytes.size);
@@ -146,7 +171,7 @@ static enum status port_ingest_brief(void *ctx, struct shard_id id, struct slice
     }
     release(chunk);
     shard->spoiled = shard->spoiled || st != STATUS_OK;
-    if (st == STATUS_OK) { compare_ahead(apply_jobs(ctx), self); }
+    if (st == STATUS_OK) { compare_ahead(ctx, self); }
     return st;
 }
 

@@ -56,10 +56,11 @@ struct apply {
     struct mvcc_reader *reader;
     struct state_machine port;
     struct apply_budget budget;
-    uint64_t ticks;           // calls of apply_collect
-    const struct jobs *jobs;  // may be NULL
-    struct job *size_job;     // under way; may be NULL
-    uint64_t lives;           // of shards, given out so far
+    uint64_t ticks;            // calls of apply_collect
+    const struct jobs *jobs;   // may be NULL
+    struct job *size_job;      // under way; may be NULL
+    uint64_t read_ahead_size;  // of snapshots
+    uint64_t lives;            // of shards, given out so far
     struct apply_ids *ids;
     bool is_resolving;  // the entry sees its own legacy records and outcomes
     struct apply_merged merged;

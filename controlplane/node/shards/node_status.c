@@ -7,6 +7,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"
+#include "txn/apply/apply_transfers.h"
 
 #include <string.h>
 
@@ -83,6 +84,16 @@ static void decode_frontiers(struct codec_reader *r, struct replica_frontiers *f
     uint8_t hold = codec_get_u8(r);
     if (hold >= REPLICA_HOLD_COUNT) { codec_fail(r); }
     f->closed_hold = (enum replica_hold)hold;
+}
+
+// The sender's progress predicts a snapshot's size far better than the size of the shard's files.
+static void describe_replica(const struct node_status *self, const struct replica *replica,
+                             struct replica_frontiers *out) {
+    replica_frontiers(replica, out);
+    const struct shard_id shard = replica_shard(replica);
+    if (!out->snapshot_in || shard_id_equal(shard, SHARD_CATALOG)) { return; }
+    const uint32_t percent = apply_ingest_percent(self->lane->apply, shard);
+    if (percent > 0) { out->snapshot_in_total = out->snapshot_in_bytes * 100 / percent; }
 }
 
 // --- What a leader says about the members
@@ -169,7 +180,7 @@ static void send_status(struct node_status *self, struct node_id to, bool reply,
     if (reply) { codec_put_u8(&w, replica != NULL); }
     if (replica != NULL) {
         struct replica_frontiers f;
-        replica_frontiers(replica, &f);
+        describe_replica(self, replica, &f);
         encode_frontiers(&w, &f);
         if (f.role == RAFT_LEADER) {
             struct node_members_status members;
@@ -235,7 +246,7 @@ static void answer_here(struct node_status *self, struct node_status_call *call)
     struct replica *replica = replica_table_find(self->lane->table, call->shard);
     item->present = replica != NULL;
     if (replica == NULL) { return; }
-    replica_frontiers(replica, &item->frontiers);
+    describe_replica(self, replica, &item->frontiers);
     if (item->frontiers.role != RAFT_LEADER) { return; }
     struct node_members_status members;
     describe_members(self, replica, &members);

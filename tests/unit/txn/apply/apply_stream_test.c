@@ -3,6 +3,7 @@
 #include "tests/lib/fake_jobs.h"
 #include "tests/lib/test.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
+#include "txn/apply/apply_transfers.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -70,6 +71,7 @@ static uint32_t export_values(size_t size) {
         const enum status st = from.machine->export_next(from.apply, export, 500, &chunk, &last);
         if (st == STATUS_NOT_CACHED) {
             turns++;
+            assert_in_range(apply_read_ahead_size(from.apply), 4 * 500, 20 * 500);
             fake_jobs_finish(&jobs);
             continue;
         }
@@ -79,6 +81,7 @@ static uint32_t export_values(size_t size) {
         chunks[chunk_count++] = buf_steal(&chunk);
     }
     from.machine->export_close(from.apply, export);
+    assert_int_equal(apply_read_ahead_size(from.apply), 0);
     buf_deinit(&chunk);
     apply_set_jobs(from.apply, NULL);
     apply_set_jobs(to.apply, &jobs.port);
@@ -178,4 +181,30 @@ TEST(test_a_transfer_may_start_over_under_its_job) {
     assert_true(job_is_abandoned(jobs.items[0]));
     assert_int_equal(ingest_all(&ingestion), STATUS_OK);
     assert_arrived();
+}
+
+TEST(test_expanded_chunks_count_as_memory_until_the_transfer_ends) {
+    struct ingestion ingestion = {0};
+    (void)export_values(LARGE_SIZE);
+    while (ingestion.taken < chunk_count - KEYS / 2) {
+        assert_int_equal(turn(&ingestion), STATUS_NOT_CACHED);
+        fake_jobs_finish(&jobs);
+    }
+    assert_in_range(apply_read_ahead_size(to.apply), 2 * LARGE_SIZE, 2 << 20);
+    assert_int_equal(turn(&ingestion), STATUS_NOT_CACHED);
+    to.machine->ingest_begin(to.apply, ONE);
+    assert_int_equal(apply_read_ahead_size(to.apply), 0);
+}
+
+// These values shrink to a thousandth, so the bytes that have arrived say nothing.
+TEST(test_the_percentage_follows_the_records_however_well_they_compress) {
+    struct ingestion ingestion = {0};
+    (void)export_values(LARGE_SIZE);
+    assert_int_equal(apply_ingest_percent(to.apply, ONE), 0);
+    while (turn(&ingestion) == STATUS_NOT_CACHED) {
+        const uint32_t percent = ingestion.taken < KEYS ? 100 * ingestion.taken / KEYS : 100;
+        assert_in_range(apply_ingest_percent(to.apply, ONE) + 20, percent, percent + 30);
+        fake_jobs_finish(&jobs);
+    }
+    assert_in_range(apply_ingest_percent(to.apply, ONE), 80, 99);
 }
