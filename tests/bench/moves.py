@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Moves a replica of a busy shard to a fourth node: the size and rate of its snapshot, and what the clients notice.
 
-    tests/harness/run tests/bench/moves.py [--compare] [--former LIGHTCONED]
+    tests/harness/run tests/bench/moves.py [--compare | --former LIGHTCONED | --core-factor N]
 
 Puts keep the shard busy throughout. A second, small client measures their p99 in slices of a second, and the table has the median slice.
+
+Without idle cores, the clients' rate shows what all four nodes cost the machine. The time that the leader's shard loop spends per put then says
+what they would keep on separate machines. --core-factor measures that directly, by slowing the loops until they are the bottleneck.
 """
 import argparse
 import contextlib
@@ -14,6 +17,8 @@ import statistics
 import subprocess
 import threading
 import time
+
+from slow_cluster import SlowCluster, idle_core_seconds, loop_seconds
 
 from cluster import LIGHTCONE, LIGHTCONED, ROOT, Cluster, Node, cli, table_bytes, wait
 from resharding import shard_at, split_at
@@ -28,6 +33,8 @@ RECEIVED = 'snapshot_bytes_total{direction="in"}'
 class Mark:
     time: float
     puts: int
+    loop_seconds: float  # of the leader
+    idle_seconds: float  # of all cores
 
 
 class Clients:
@@ -56,15 +63,19 @@ class Clients:
     def mark(self) -> Mark:
         assert self.load.poll() is None and self.prober.is_alive(), "a client has failed"
         shown = self.leader.admin.ShardShow(pb.ShardShowRequest(shard=self.shard), timeout=30)
-        return Mark(time.monotonic(), max(replica.last for replica in shown.replicas))
+        return Mark(time.monotonic(), max(replica.last for replica in shown.replicas), loop_seconds(self.leader), idle_core_seconds())
 
     def between(self, first: Mark, last: Mark) -> str:
         p99s = [p99 for middle, p99 in self.slices if first.time <= middle <= last.time]
-        return f"{(last.puts - first.puts) / (last.time - first.time):,.0f}/s, " + (f"{statistics.median(p99s):.0f} ms" if p99s else "-")
+        puts, seconds = last.puts - first.puts, last.time - first.time
+        return (f"{puts / seconds:,.0f}/s, " + (f"{statistics.median(p99s):.0f} ms" if p99s else "-") +
+                f", {1e6 * (last.loop_seconds - first.loop_seconds) / max(puts, 1):.1f} µs of the loop"
+                f", {(last.idle_seconds - first.idle_seconds) / seconds:.1f} cores idle")
 
 
 def measure(name: str, program: str, options: argparse.Namespace) -> None:
-    cluster = Cluster(4, http=True)
+    slow = SlowCluster(4, options.core_factor, clock_factor=1) if options.core_factor > 1 else None
+    cluster = slow.cluster if slow else Cluster(4, http=True)
     for node in cluster.nodes:
         node.program = program
     with cluster, contextlib.ExitStack() as stack:
@@ -81,6 +92,9 @@ def measure(name: str, program: str, options: argparse.Namespace) -> None:
         clients = Clients(stack, leader, shard.id, options)
         while clients.mark().puts < options.puts:
             time.sleep(0.5)
+        if slow:
+            slow.slow_down(free_share=0)
+            time.sleep(2)
         steady = clients.mark()
         time.sleep(5)
         ordered = clients.mark()
@@ -109,8 +123,10 @@ def main() -> None:
     parser.add_argument("--value-size", type=int, default=8)
     parser.add_argument("--outstanding", type=int, default=2048)
     parser.add_argument("--patience", type=float, default=30, metavar="SECONDS", help="for the catch-up after the snapshot")
-    parser.add_argument("--compare", action="store_true", help="measure the release build of 0.5 first")
-    parser.add_argument("--former", metavar="LIGHTCONED", help="measure this node first")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--core-factor", type=int, default=1, metavar="N", help="make each shard loop N times slower, but no other thread")
+    mode.add_argument("--compare", action="store_true", help="measure the release build of 0.5 first")
+    mode.add_argument("--former", metavar="LIGHTCONED", help="measure this node first")
     options = parser.parse_args()
     if options.compare and not options.former:
         options.former = subprocess.check_output([ROOT / "tests/upgrade/former", "--optimized", RELEASE], text=True).strip() + "/lightconed"
