@@ -7,11 +7,13 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_lag.h"
+#include "dataplane/replica/replica_resign.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 
 #define MS_NS    UINT64_C(1000000)
 #define ROUND_NS (1000 * MS_NS)
 enum {
+    REDUNDANT_VOTERS_MIN = 3,
     LAG_SIZE_MIN = 256 << 10,  // a smaller lag is no reason to start throttling
     SNAPSHOT_LOG_PARTS = 4,    // of the log that can be kept, which a transfer may use freely
     SNAPSHOT_COST_PARTS = 16,  // of the log's budget: stands for the fixed cost of a snapshot
@@ -80,6 +82,25 @@ static uint64_t rate_since(const struct replica_catchup *last, uint64_t size, ui
     return size * 1000 / ((now_ns - last->round_ns) / MS_NS);
 }
 
+// Returns whether the voters can all keep up, and can lose one. Whoever lags is then a learner that
+// repairs nothing.
+static bool has_sound_voters(const struct replica *self) {
+    const struct raft_membership *members = raft_members(self->raft);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct node_id node = members->members[i].node;
+        if (!raft_member_votes(&members->members[i])) { continue; }
+        const bool is_current =
+            node_id_equal(node, self->table->config.self) ||
+            (raft_copy_of(self->raft, node) == RAFT_COPY_WHOLE && replica_keeps_up(self, node));
+        if (!is_current || replica_table_fitness(self->table, node) == REPLICA_IMPAIRED) {
+            return false;
+        }
+        count++;
+    }
+    return count >= REDUNDANT_VOTERS_MIN;
+}
+
 // A transfer always ends, so it slows writes only once the log after it is in danger.
 static struct replica_lag_sample sample_of(const struct replica *self, const struct lagging *before,
                                            const struct lagging *peer, uint64_t now_ns) {
@@ -90,13 +111,13 @@ static struct replica_lag_sample sample_of(const struct replica *self, const str
             peer->missing > replica__catchup_log_size(self->table) / SNAPSHOT_LOG_PARTS;
         return (struct replica_lag_sample){
             rate_since(last, peer->received - before->received, now_ns),
-            endangers_log && snapshot->state == REPLICA_OUTGOING_STREAMING};
+            .is_backlogged = endangers_log && snapshot->state == REPLICA_OUTGOING_STREAMING};
     }
     const uint64_t owed = before->missing + replica__log_size_after(self, last->last_index);
     return (struct replica_lag_sample){
         rate_since(last, owed - min_u64(owed, peer->missing), now_ns),
-        peer->missing >= LAG_SIZE_MIN &&
-            raft_sent_index(self->raft, peer->node) < last->last_index};
+        peer->missing >= LAG_SIZE_MIN && raft_sent_index(self->raft, peer->node) < last->last_index,
+        has_sound_voters(self)};
 }
 
 static void measure(const struct replica *self, struct replica_catchup *next,

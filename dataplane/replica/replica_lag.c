@@ -10,6 +10,10 @@
 // pay, and it would still fall behind. A limit hides the demand that the minimum is based on, so it
 // is lifted once a minute. The peer loses less in those three rounds than it has gained since the
 // last time.
+//
+// A peer that the shard can do without costs the writers at most a sixth of their rate, although it
+// then catches up more slowly. Once that has set it back by several seconds of writes, it is
+// treated like any other, because a move must finish.
 #include "dataplane/replica/replica_lag.h"
 
 #include "dataplane/base/minmax.h"
@@ -17,6 +21,10 @@
 enum {
     MARGIN_PARTS = 5,    // 1/N of the peer's rate goes to reducing its lag
     MIN_RATE_PARTS = 4,  // writers keep 1/N of their unthrottled rate
+    GENTLE_MARGIN_PARTS = 10,
+    GENTLE_COST_PARTS = 6,   // of the writers' rate; the peer's own cost adds to it
+    GENTLE_GAIN_PARTS = 20,  // of the peer's rate; any less would take too long
+    GENTLE_SETBACK_ROUNDS = 5,
     DECAY_PARTS = 8,
     LOSING_ROUNDS = 3,
     RELEASE_ROUNDS = 3,
@@ -46,12 +54,25 @@ static void add_sample(struct replica_lag_peer *peer, uint64_t rate) {
     peer->rate = sum / min_u64(peer->sample_count, REPLICA_LAG_SAMPLES);
 }
 
+// Returns the write rate at which the peer gains enough.
+static uint64_t wanted_rate(const struct replica_lag_shard *shard, struct replica_lag_peer *peer,
+                            struct replica_lag_sample sample) {
+    if (!sample.is_optional || peer->setback > GENTLE_SETBACK_ROUNDS * shard->free_rate) {
+        return without_part(peer->rate, MARGIN_PARTS);
+    }
+    const uint64_t least = without_part(shard->free_rate, GENTLE_COST_PARTS);
+    const uint64_t bearable = without_part(peer->rate, GENTLE_GAIN_PARTS);
+    if (sample.is_backlogged && least > bearable) { peer->setback += least - bearable; }
+    return max_u64(without_part(peer->rate, GENTLE_MARGIN_PARTS), least);
+}
+
 bool replica_lag_update(struct replica_lag_shard *shard, struct replica_lag_peer *peer,
                         struct replica_lag_sample sample) {
     if (sample.is_backlogged) { add_sample(peer, sample.rate); }
-    const uint64_t wanted = without_part(peer->rate, MARGIN_PARTS);
+    const uint64_t wanted = wanted_rate(shard, peer, sample);
     const uint64_t min_rate = shard->free_rate / MIN_RATE_PARTS + 1;
-    const bool is_too_slow = sample.is_backlogged && wanted < min_rate;
+    const bool is_too_slow =
+        sample.is_backlogged && without_part(peer->rate, MARGIN_PARTS) < min_rate;
     const bool is_losing = sample.is_backlogged && shard->write_rate > wanted;
     peer->too_slow_rounds = is_too_slow ? peer->too_slow_rounds + 1 : 0;
     peer->too_slow_total = sample.is_backlogged ? peer->too_slow_total + is_too_slow : 0;

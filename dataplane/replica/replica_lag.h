@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // replica_lag.h - decides how fast a shard may be written to while some of its replicas lag.
-// Invariants: a limit is below the rate at which each awaited peer catches up, but never below a
-//             quarter of the shard's unthrottled rate. No limit lasts more than
+// Invariants: a limit is below the rate at which each awaited peer catches up, or soon will be,
+//             but never below a quarter of the shard's unthrottled rate. No limit lasts more than
 //             REPLICA_LAG_ROUNDS_MAX rounds without a new measurement of that rate.
 // Ownership:  plain values; all zero is the initial state.
 // Thread:     any one.
@@ -29,12 +29,14 @@ struct replica_lag_peer {
     uint32_t losing_rounds;
     uint32_t too_slow_rounds;  // in a row
     uint32_t too_slow_total;   // since it became backlogged
+    uint64_t setback;          // bytes by which gentle limits were too high for it
     bool is_awaited;
 };
 
 struct replica_lag_sample {
     uint64_t rate;       // at which the peer stored entries, or a snapshot
     bool is_backlogged;  // the leader had more to send all the time, so that rate is its capacity
+    bool is_optional;    // neither the shard's safety nor a snapshot depends on its speed
 };
 
 // Starts a round. It is followed by replica_lag_update for each lagging peer.

@@ -7,6 +7,7 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_debt.h"
 #include "dataplane/replica/replica_events.h"
+#include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_room.h"
 #include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
@@ -35,7 +36,8 @@ static struct scene {
     uint64_t log_size;  // the budget; 0 = the default
     uint32_t shard_count;
     uint64_t shards[SHARDS_MAX];
-    bool repeats;  // one commit over and over, which adds to the log but not to the state
+    bool repeats;     // one commit over and over, which adds to the log but not to the state
+    bool is_learner;  // the lagging node is one, beside the voters 1, 2 and 4
     uint64_t admitted;
     uint64_t refused;
     uint64_t least_admitted;  // in any second
@@ -131,6 +133,21 @@ static struct replica_table *table(void) {
     return node_core_table(fleet->nodes[1].core);
 }
 
+static void place_learner(void) {
+    const struct shard_descriptor *shard =
+        shard_map_find(catalog_shard_map(fleet_catalog(fleet, 1)), key_of(0));
+    const struct catalog_place_shard command = {
+        shard->id,
+        shard->config_epoch,
+        4,
+        {{{1}, SHARD_VOTER}, {{2}, SHARD_VOTER}, {{4}, SHARD_VOTER}, {{LAGGING}, SHARD_LEARNER}}};
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_place_shard_encode(&w, &command);
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    fleet_run(fleet, 4000);
+    assert_int_equal(replica_members_committed(leader_of(0))->count, 4);
+}
+
 static void start(const struct scene *wanted) {
     scene = *wanted;
     scene.shard_count = (uint32_t)max_u64(scene.shard_count, 1);
@@ -155,6 +172,11 @@ static void start(const struct scene *wanted) {
         }
         fleet_run(fleet, 200);
         assert_true(replica_is_leader(leader_of(i)));
+    }
+    if (scene.is_learner) {
+        assert_int_equal(fleet_join(fleet, 1), 4);
+        fleet_run(fleet, 2000);
+        place_learner();
     }
     scene.env = fleet->nodes[1].env;
     fleet->nodes[1].env.send = send_slowly;
@@ -327,6 +349,33 @@ TEST(test_a_node_that_is_too_slow_holds_neither_writers_nor_the_log) {
     assert_int_equal(scene.too_slow_lines, 1);
     replica_table_shrink_logs(table(), 10);
     assert_true(trim_index() > match_index());
+}
+
+// --- Learners ---
+
+TEST(test_a_move_leaves_the_writers_four_fifths_of_their_rate) {
+    start(&(struct scene){.link_rate = DEMAND * 9 / 10, .is_learner = true});
+    miss(3);
+    write_until_caught_up(90);
+    assert_in_range(scene.least_admitted, STEPS * 4 / 5, STEPS * 9 / 10);
+}
+
+TEST(test_a_move_to_a_much_slower_node_still_finishes) {
+    start(&(struct scene){.link_rate = DEMAND * 2 / 3, .is_learner = true});
+    miss(1);
+    write_for(15);
+    assert_true(scene.least_admitted >= STEPS * 4 / 5);
+    write_until_caught_up(120);
+    assert_int_equal(scene.snapshots, 0);
+}
+
+TEST(test_a_learner_that_replaces_a_dead_voter_is_awaited_at_once) {
+    start(&(struct scene){.link_rate = DEMAND * 2 / 3, .is_learner = true});
+    fleet_stop(fleet, 4);
+    miss(3);
+    write_for(10);
+    assert_true(scene.least_admitted <= STEPS * 2 / 3);
+    write_until_caught_up(80);
 }
 
 // --- Snapshots ---

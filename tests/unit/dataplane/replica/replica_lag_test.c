@@ -17,6 +17,7 @@ struct model {
     struct replica_lag_shard shard;
     struct replica_lag_peer peers[PEERS];
     uint64_t least_written;
+    bool is_optional;
 };
 
 static struct model lagging(uint64_t first_percent, uint64_t second_percent) {
@@ -35,7 +36,8 @@ static void run(struct model *self, uint32_t rounds) {
         for (uint32_t i = 0; i < PEERS; i++) {
             const uint64_t stored = min_u64(self->capacity[i], self->missing[i] + written);
             self->missing[i] += written - stored;
-            const struct replica_lag_sample sample = {stored, self->missing[i] > written};
+            const struct replica_lag_sample sample = {stored, self->missing[i] > written,
+                                                      self->is_optional};
             if (self->missing[i] == 0) {
                 self->peers[i] = (struct replica_lag_peer){0};
             } else {
@@ -65,6 +67,18 @@ TEST(test_a_peer_that_gains_by_itself_slows_nothing) {
     struct model model = lagging(130, 1000);
     run_until_caught_up(&model, 0);
     assert_int_equal(model.least_written, DEMAND);
+}
+
+TEST(test_an_optional_peer_costs_a_sixth_at_most_unless_it_would_never_catch_up) {
+    for (uint64_t percent = 32; percent <= 120; percent += 4) {
+        struct model model = lagging(percent, 1000);
+        model.is_optional = true;
+        run(&model, 9);
+        assert_true(model.least_written >= DEMAND * 5 / 6);
+        run_until_caught_up(&model, 0);
+        assert_true(model.least_written >= (percent >= 88 ? DEMAND * 5 / 6 : DEMAND / 4));
+        assert_true(percent < 112 || model.least_written == DEMAND);
+    }
 }
 
 TEST(test_a_peer_that_is_too_slow_is_not_awaited) {
@@ -114,7 +128,8 @@ TEST(test_bursts_of_acknowledgments_are_averaged) {
     for (uint32_t round = 0; round < 20; round++) {
         replica_lag_begin(&shard, shard.limit == 0 ? DEMAND : shard.limit);
         const uint64_t rate = round % 2 == 0 ? 0 : DEMAND * 3 / 2;
-        (void)replica_lag_update(&shard, &peer, (struct replica_lag_sample){rate, true});
+        (void)replica_lag_update(&shard, &peer,
+                                 (struct replica_lag_sample){rate, .is_backlogged = true});
     }
     assert_int_equal(shard.limit, DEMAND * 3 / 5);
 }
@@ -127,7 +142,8 @@ TEST(test_latency_alone_lowers_no_limit) {
         const uint64_t written = shard.limit == 0 ? DEMAND : shard.limit;
         assert_true(written >= DEMAND * 4 / 5);
         replica_lag_begin(&shard, written);
-        (void)replica_lag_update(&shard, &peer, (struct replica_lag_sample){written, round < 3});
+        (void)replica_lag_update(&shard, &peer,
+                                 (struct replica_lag_sample){written, .is_backlogged = round < 3});
     }
     assert_int_equal(shard.limit, 0);
 }
