@@ -17,9 +17,11 @@ const MARGIN_MAX_MS = 500;
 // Leaves time for the node's verdict to arrive, as the node does for a call of its own.
 const withMargin = (ms) => Math.ceil(ms - Math.min(Math.max(ms / 10, MARGIN_MIN_MS), MARGIN_MAX_MS, ms / 2));
 
-async function unary(stream, link, method, request, options) {
-  const kind = UNARY[method];
-  const reply = await stream.ask(newItem(kind, request, withMargin(options.timeoutMs)), request.length, options);
+function unary(stream, method, request, options) {
+  return stream.ask(newItem(UNARY[method], request, withMargin(options.timeoutMs)), request.length, options, responseOf);
+}
+
+function responseOf(reply, kind, link) {
   if (reply.error) throw kind === 'read' || kind === 'commit' ? fromDetail(reply.error, link.address) : rejection(link, reply.error);
   if (kind !== 'commit') warn.fromNode(reply[kind]);
   return reply[kind];

@@ -83,12 +83,12 @@ class BatchStream {
     this.#closeIfIdle();
   }
 
-  // Resolves to the item's BatchReply. Gives up as `wire.dueOf` says.
-  ask(item, size, { began, timeoutMs, silenceMs, deadline, signal }) {
+  // Resolves to the item's BatchReply, or to `convert(reply, kind, link)`, which may throw. Gives up as `wire.dueOf` says.
+  ask(item, size, { began, timeoutMs, silenceMs, deadline, signal }, convert = (reply) => reply) {
     return new Promise((resolve, reject) => {
       if (this.explain) throw this.explain();
       this.#add(item, size);
-      const waiter = { item, resolve, reject, began, timeoutMs, silenceMs, deadline, overdueAt: Infinity, unsubscribe: undefined };
+      const waiter = { item, convert, resolve, reject, began, timeoutMs, silenceMs, deadline, overdueAt: Infinity, unsubscribe: undefined };
       this.#pending.set(item.tag, waiter);
       this.#wakeAt(wire.dueOf(this.#link, waiter), began);
       if (signal) waiter.unsubscribe = onAbort(signal, () => this.#giveUp(waiter, new Cancelled('the call was aborted', { address: this.#link.address })));
@@ -173,7 +173,12 @@ class BatchStream {
       this.#link.progressAt = now;
       liveness.answered(this.#nodes, this.#link, now - waiter.began);
     }
-    this.#remove(waiter).resolve(reply);
+    this.#remove(waiter);
+    try {
+      waiter.resolve(waiter.convert(reply, waiter.item.kind, this.#link));
+    } catch (error) {
+      waiter.reject(error);
+    }
   }
 
   #remove(waiter) {

@@ -131,9 +131,8 @@ class Call {
     return this.mayBatch ? link.batcher.streamFor(this.nodes, link, method, size, now) : undefined;
   }
 
-  async #send(link, method, request) {
+  #send(link, method, request, began) {
     const { throttles } = this.nodes;
-    const began = performance.now();
     const wantedMs = SLOW_METHODS.includes(method) ? DAY_MS : this.#attemptMs + this.serverWaitMs + request.length / BYTES_PER_MS;
     const aloneMs = Math.max(1, Math.min(wantedMs, this.left(began))); // A call on its own needs no more time, and gets the node's verdict sooner.
     const timeoutMs = throttles.calls > 1 ? Math.max(aloneMs, this.limit(began)) : aloneMs;
@@ -143,14 +142,14 @@ class Call {
     // A node on gRPC 1.83 cuts off a response at its timeout. A long one costs the node's verdict, so it needs evidence of a narrow link.
     if (began < this.nodes.narrowUntil && READS.includes(method)) options.nodeTimeoutMs = Math.max(timeoutMs, Math.min(this.left(began), DAY_MS));
     const shared = this.#sharedStream(link, method, request.length, began);
-    try {
-      return await (shared ? batched.unary(shared, link, method, request, options) : wire.unary(this.nodes, link, method, request, options));
-    } catch (error) {
-      if (error instanceof DeadlineExceeded && !error.fromNode && link.progressAt > began) this.#overtaken = error;
-      const isUnread = error instanceof ResourceExhausted; // a proxy's 413
-      this.isInDoubt ||= ['Commit', 'DocWrite', 'Acquire'].includes(method) && leavesDoubt(error) && !isUnread;
-      throw error;
-    }
+    return shared ? batched.unary(shared, method, request, options) : wire.unary(this.nodes, link, method, request, options);
+  }
+
+  // Records the failure of a request that was sent.
+  #noteFailure(method, error, wasOvertaken) {
+    if (error instanceof DeadlineExceeded && !error.fromNode && wasOvertaken) this.#overtaken = error;
+    const isUnread = error instanceof ResourceExhausted; // a proxy's 413
+    this.isInDoubt ||= ['Commit', 'DocWrite', 'Acquire'].includes(method) && leavesDoubt(error) && !isUnread;
   }
 
   async #queue(throttle, size) {
@@ -162,30 +161,42 @@ class Call {
     return slot;
   }
 
-  async once(method, request) {
-    const throttle = this.nodes.throttles.of(method, request.length);
-    const send = (link) => this.#send(link, method, request);
-    if (this.isUrgent && method !== 'Acquire') return this.#connected(send);
-    const slot = throttle.tryEnter(request.length) ?? await this.#queue(throttle, request.length);
-    let response;
-    try {
-      response = await this.#connected(send);
-      return response;
-    } finally {
-      slot.leave(response !== undefined && response.token !== 0n);
-    }
-  }
-
-  // Sends the same request until it has an answer.
-  async ask(method, request) {
+  // One function does it all, because each level of async functions costs over 1% of a batched call.
+  async #exchange(method, request, retries) {
+    const isQueued = !this.isUrgent || method === 'Acquire';
     for (;;) {
-      const encoded = wire.encode(method, wire.isAdmin(method) && method !== 'KeyHistory' ? request : this.addressed(request));
+      const data = wire.encode(method, wire.isAdmin(method) && method !== 'KeyHistory' ? request : this.addressed(request));
+      const throttle = this.nodes.throttles.of(method, data.length);
+      let slot;
+      let sentOn;
+      let sentAt;
       try {
-        return await this.once(method, encoded);
+        if (isQueued) slot = throttle.tryEnter(data.length) ?? await this.#queue(throttle, data.length);
+        const response = await this.#connected((link) => {
+          sentAt = performance.now();
+          const pending = this.#send(link, method, data, sentAt);
+          sentOn = link;
+          return pending;
+        });
+        slot?.leave(response.token !== 0n);
+        return response;
       } catch (error) {
+        if (sentOn) this.#noteFailure(method, error, sentOn.progressAt > sentAt);
+        slot?.leave(false);
+        if (!retries) throw error;
         await this.recover(error);
       }
     }
+  }
+
+  // Makes a single attempt.
+  once(method, request) {
+    return this.#exchange(method, request, false);
+  }
+
+  // Sends the same request until it has an answer.
+  ask(method, request) {
+    return this.#exchange(method, request, true);
   }
 
   // Builds the request once the node is known. Without one, the stream is bidirectional, and starts with about `size` bytes.

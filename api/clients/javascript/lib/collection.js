@@ -143,7 +143,15 @@ class Collection {
   async #write(call, { note = '' }, writes) {
     const request = call
       ? { keyspace: call.keyspace, txnId: outcome.newTxnId(), writes, hlc: call.nodes.newest, note: checkType(note, 'string', 'note') } : { writes };
-    const { result, rejection, documents } = await (call ? outcome.writeDocuments(call, request) : this.#txn[ASK]('docWrite', request));
+    let response;
+    try {
+      response = await (call ? call.ask('DocWrite', request) : this.#txn[ASK]('docWrite', request));
+    } catch (error) {
+      if (!call) throw error;
+      response = await outcome.concludeDocuments(call, error, request);
+    }
+    const { result, timestamp, rejection, documents } = response;
+    call?.nodes.observe(timestamp);
     if (result !== outcome.COMMITTED) throw rejectionOf(rejection, writes);
     if (!writes[0].returnsDocument) return undefined;
     try {

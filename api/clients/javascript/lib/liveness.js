@@ -166,7 +166,6 @@ function answered(nodes, link, ms) {
 
 // Checks the node for as long as calls use the link.
 async function monitor(nodes, link) {
-  if (link.isMonitored) return;
   link.isMonitored = true;
   await pause(PAUSE_TICKS);
   while (!nodes.isClosed && !link.abandoned && link.calls.size > 0) {

@@ -19,6 +19,7 @@ const OPTIONS = {
   'grpc.max_receive_message_length': 20 << 20,
   'grpc.use_local_subchannel_pool': 1, // A new channel dials at once, whatever befell the one before.
   'grpc.enable_retries': 0,
+  'grpc.enable_channelz': 0, // Its statistics cost time for each message.
   'grpc.enable_http_proxy': 0,
 };
 
@@ -104,7 +105,7 @@ class Nodes {
     if (this.#failback.startsProbe(performance.now())) this.#failBack(this.#present);
     this.#callsUntilSpread -= 1;
     if (this.#callsUntilSpread === 0) this.#spread(this.#present, files);
-    liveness.monitor(this, this.#present);
+    if (!this.#present.isMonitored) liveness.monitor(this, this.#present);
     return this.#present;
   }
 

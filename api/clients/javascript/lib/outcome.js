@@ -4,7 +4,6 @@
 const { randomFillSync } = require('node:crypto');
 const documents = require('./documents.js');
 const warn = require('./warn.js');
-const wire = require('./wire.js');
 const { isSettled } = require('./call.js');
 const { ConditionFailed, DeadlineExceeded, FailedPrecondition, Unavailable, UnknownOutcome, named } = require('./errors.js');
 const { keyOf } = require('./mutations.js');
@@ -43,7 +42,7 @@ async function settle(call, txnId, key) {
   const request = { keyspace: call.keyspace, txnId, key, settle: true };
   for (;;) {
     try {
-      const answer = await call.once('TxnStatus', wire.encode('TxnStatus', call.addressed(request)));
+      const answer = await call.once('TxnStatus', request);
       if (answer.known) return answer;
       throw new Unavailable('the transaction is prepared but not decided yet');
     } catch (error) {
@@ -57,7 +56,7 @@ async function settle(call, txnId, key) {
 async function resolve(call, txnId, key, request) {
   const sequel = Object.assign(call.sequel(), { goesFirst: true, mayBatch: false });
   const method = request && methodOf(request);
-  const whole = request && await sequel.once(method, wire.encode(method, sequel.addressed({ ...request, settle: true }))).catch(() => {});
+  const whole = request && await sequel.once(method, { ...request, settle: true }).catch(() => {});
   return whole || settle(sequel, txnId, key).catch((error) => { throw unknown(call, txnId, key, error); });
 }
 
@@ -119,17 +118,10 @@ async function increment(call, request, maySettle) {
   return counter ? counter.value : lost();
 }
 
-// Like `commit`, but returns the whole response, even with a rejection.
-async function writeDocuments(call, request) {
-  let response;
-  try {
-    response = await call.ask('DocWrite', request);
-  } catch (error) {
-    const resolved = await conclude(call, error, request, documents.homeOf(request), true);
-    response = resolved.documents ? resolved : await call.sequel().ask('DocWrite', request).catch(() => resolved); // as in `increment`
-  }
-  call.nodes.observe(response.timestamp);
-  return response;
+// Like `conclude`, for a DocWrite. Returns the whole response, even with a rejection.
+async function concludeDocuments(call, error, request) {
+  const resolved = await conclude(call, error, request, documents.homeOf(request), true);
+  return resolved.documents ? resolved : call.sequel().ask('DocWrite', request).catch(() => resolved); // as in `increment`
 }
 
 // Starts with the time, because nodes store outcomes in ID order.
@@ -153,5 +145,5 @@ function isLateRetry(txnId) {
 }
 
 module.exports = {
-  COMMITTED, ABORTED, newTxnId, isLateRetry, homeOf, unknown, resultLost, settle, resolve, withoutDoubt, timestampOf, commit, increment, writeDocuments,
+  COMMITTED, ABORTED, newTxnId, isLateRetry, homeOf, unknown, resultLost, settle, resolve, withoutDoubt, timestampOf, commit, increment, concludeDocuments,
 };
