@@ -42,6 +42,9 @@ struct collection_service *collection_create(const struct collection_config *con
     self->cache.size_max =
         config->cache_size_max != 0 ? config->cache_size_max : CACHE_SIZE_DEFAULT;
     heap_init(&self->timers);
+    collection_entries_init(&self->old_entries);
+    collection_entries_init(&self->new_entries);
+    collection_entries_init(&self->other_entries);
     buf_init(&self->key, KEY_SCRATCH_SIZE);
     const enum status st = buf_reserve(&self->key, KEY_SCRATCH_SIZE);
     ASSERT(st == STATUS_OK);
@@ -69,6 +72,9 @@ void collection_destroy(struct collection_service *self) {
     fair_pool_deinit(&self->memory);
     heap_deinit(&self->timers);
     buf_deinit(&self->key);
+    collection_entries_deinit(&self->old_entries);
+    collection_entries_deinit(&self->new_entries);
+    collection_entries_deinit(&self->other_entries);
     mem_free(self);
 }
 
@@ -189,7 +195,11 @@ struct collection_op *collection__create(struct collection_service *self,
 }
 
 static void destroy(struct collection_run *run) {
+    struct collection_service *service = run->op.service;
     ASSERT(!run->is_calling);
+    collection_entries_trim(&service->old_entries);
+    collection_entries_trim(&service->new_entries);
+    collection_entries_trim(&service->other_entries);
     collection__forget(&run->op);
     if (run->release != NULL) { run->release(run->op.state); }
     mem_free(run->op.state);

@@ -26,11 +26,11 @@ enum collection_claim collection__claim_of(struct collection_plan *self,
 
     const struct collection_source source = {scope->content.schema, entry->index, primary,
                                              document->value};
-    const enum status st = collection_entries_of_stored(&self->other_entries, &source);
-    (void)collection__is_tired(self->op, self->other_entries.work);
-    if (st != STATUS_OK || !self->other_entries.is_object) { return COLLECTION_CLAIM_UNREADABLE; }
-    const struct collection_entry *found =
-        collection_entries_find(&self->other_entries, entry->key);
+    struct collection_entries *entries = &self->op->service->other_entries;
+    const enum status st = collection_entries_of_stored(entries, &source);
+    (void)collection__is_tired(self->op, entries->work);
+    if (st != STATUS_OK || !entries->is_object) { return COLLECTION_CLAIM_UNREADABLE; }
+    const struct collection_entry *found = collection_entries_find(entries, entry->key);
     if (found == NULL) { return COLLECTION_CLAIM_NONE; }
     entry->is_unique = found->is_unique;
     if (out_expiry != NULL) { *out_expiry = document->expiry; }
@@ -105,12 +105,13 @@ static bool raise_format(struct collection_plan *self, struct collection_scope *
 
 static bool find_new_entries(struct collection_plan *self, struct collection_scope *scope,
                              const struct collection_source *source) {
-    const enum status st = collection_entries_of_new(&self->new_entries, source, &self->why);
-    (void)collection__is_tired(self->op, self->new_entries.work);
+    struct collection_entries *entries = &self->op->service->new_entries;
+    const enum status st = collection_entries_of_new(entries, source, &self->why);
+    (void)collection__is_tired(self->op, entries->work);
     if (st == STATUS_RESOURCE_EXHAUSTED) {
         return collection__plan_exceed(self, COLLECTION_ENTRIES_SIZE_MAX, "bytes");
     }
-    if (st == STATUS_OK) { return !self->new_entries.needs_raise || raise_format(self, scope); }
+    if (st == STATUS_OK) { return !entries->needs_raise || raise_format(self, scope); }
     const struct collection_index *index =
         collection_schema_named(source->schema, slice_from_string(self->why.index));
     self->index_id = index != NULL ? index->id : 0;
@@ -129,15 +130,15 @@ static bool may_keep(const struct collection_plan *self, const struct collection
 bool collection__derive(struct collection_plan *self, struct collection_scope *scope,
                         const struct collection_edit *edit) {
     const struct slice primary = collection_key_classify(edit->key).rest;
-    const struct collection_entries *old = &self->old_entries;
-    const struct collection_entries *new = &self->new_entries;
+    struct collection_entries *old = &self->op->service->old_entries;
+    const struct collection_entries *new = &self->op->service->new_entries;
     const bool has_old = edit->before.is_found;
     const bool has_new = edit->after.is_found;
     struct collection_source source = {scope->content.schema, NULL, primary, edit->after.value};
     self->key = edit->key;
     if (has_new && !find_new_entries(self, scope, &source)) { return false; }
     source.text = edit->before.value;
-    if (has_old && collection_entries_of_stored(&self->old_entries, &source) != STATUS_OK) {
+    if (has_old && collection_entries_of_stored(old, &source) != STATUS_OK) {
         return collection__plan_exceed(self, COLLECTION_ENTRIES_SIZE_MAX, "bytes");
     }
     (void)collection__is_tired(self->op, has_old ? old->work : 0);

@@ -74,6 +74,15 @@ void collection_entries_deinit(struct collection_entries *self) {
     buf_deinit(&self->lookups);
 }
 
+void collection_entries_trim(struct collection_entries *self) {
+    enum { KEPT_SIZE_MAX = 64 << 10 };
+    const size_t size = (self->capacity * sizeof(self->items[0])) + self->keys.capacity +
+                        self->key.capacity + self->scratch.capacity + self->lookups.capacity;
+    if (size <= KEPT_SIZE_MAX) { return; }
+    collection_entries_deinit(self);
+    collection_entries_init(self);
+}
+
 // --- One index
 
 static struct slice bytes_of(const struct derivation *self, struct part part) {

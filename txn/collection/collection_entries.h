@@ -54,6 +54,8 @@ struct collection_entries {
 
 void collection_entries_init(struct collection_entries *self);
 void collection_entries_deinit(struct collection_entries *self);
+// Frees the memory, and with it the entries, if a large document has made it grow.
+void collection_entries_trim(struct collection_entries *self);
 
 // A document, and the indexes to derive its entries for.
 struct collection_source {

@@ -55,7 +55,6 @@ struct find {
     struct collection_schema *schema;
     const struct collection_index *index;  // NULL in key order
     struct collection_range range;         // shrinks with each scan
-    struct collection_entries scratch;
     struct slice lookup[2];
     struct buf resume;
     uint32_t limit;
@@ -77,7 +76,6 @@ static void release(void *state) {
     collection__keys_deinit(&self->keys);
     collection_schema_unref(self->schema);
     collection_range_deinit(&self->range);
-    collection_entries_deinit(&self->scratch);
     buf_deinit(&self->resume);
 }
 
@@ -273,8 +271,8 @@ static void examine_entries(struct collection_op *op) {
         const enum status st =
             !document->found
                 ? STATUS_NOT_FOUND
-                : collection_entries_match(&self->scratch, &source, buf_slice(&self->range.low),
-                                           entry->key, &why);
+                : collection_entries_match(&op->service->old_entries, &source,
+                                           buf_slice(&self->range.low), entry->key, &why);
         if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
             collection__refuse_or_fail(op, st, &why);
             return;
@@ -422,7 +420,7 @@ static void read_range(struct collection_op *op) {
     self->pending.keys = &self->keys;
     self->pending.schema = self->schema;
     self->pending.index = self->index;
-    self->pending.scratch = &self->scratch;
+    self->pending.scratch = &op->service->old_entries;
     collection__pending_derive(op, first);
 }
 
@@ -474,7 +472,6 @@ void collection__find(struct collection_op *op) {
     struct find *self = collection__state(op, sizeof(*self), release);
     collection__keys_init(&self->keys, op->call->root);
     collection_range_init(&self->range);
-    collection_entries_init(&self->scratch);
     buf_init(&self->resume, (size_t)2 * SHARD_KEY_SIZE_MAX);
     self->is_counting = find->is_count_only;
     const uint32_t limit_max = find->is_count_only ? EXAMINED_KEYS_MAX : PAGE_DOCUMENTS_MAX;

@@ -152,7 +152,7 @@ bool collection__take_passed(struct collection_plan *plan, uint32_t number) {
         cell->requested == NULL ? collection__stored(plan, cell, NULL) : NULL;
     if (document == NULL || !document->is_found) { return true; }
 
-    struct collection_entries *entries = &plan->new_entries;
+    struct collection_entries *entries = &plan->op->service->new_entries;
     const struct collection_source source = {change->scope->content.schema, change->index,
                                              collection_key_classify(cell->key).rest,
                                              document->value};

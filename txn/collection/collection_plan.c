@@ -258,24 +258,14 @@ static void forget(void *state) {
     HASH_CLEAR(hh, self->cells);
 }
 
-static void release(void *state) {
-    struct collection_plan *self = state;
-    collection_entries_deinit(&self->old_entries);
-    collection_entries_deinit(&self->new_entries);
-    collection_entries_deinit(&self->other_entries);
-}
-
 struct collection_plan *collection__plan_create(struct collection_op *op, size_t size,
                                                 const struct collection_planner *planner) {
-    struct collection_plan *self = collection__state(op, size, release);
+    struct collection_plan *self = collection__state(op, size, NULL);
     const bool is_in_txn = op->call->txn != NULL;
     self->op = op;
     self->planner = planner;
     self->guesses = !is_in_txn;
     self->reads_schemas = is_in_txn;
-    collection_entries_init(&self->old_entries);
-    collection_entries_init(&self->new_entries);
-    collection_entries_init(&self->other_entries);
     collection__run_of(op)->forgetting = forget;
     collection__run_of(op)->are_reads_free = !is_in_txn;
     return self;

@@ -100,8 +100,6 @@ struct collection_plan {
     struct slice key;   // may be empty
     uint64_t limit;     // 0 = none was exceeded
     uint64_t index_id;  // 0 = none
-
-    struct collection_entries old_entries, new_entries, other_entries;
 };
 
 // --- collection_plan.c

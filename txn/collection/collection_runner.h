@@ -8,6 +8,7 @@
 
 #include "dataplane/base/tables.h"
 #include "txn/collection/collection_cache.h"
+#include "txn/collection/collection_entries.h"
 #include "txn/collection/collection_internal.h"
 #include "txn/gateway/gateway_claim.h"
 
@@ -19,7 +20,9 @@ struct collection_service {
     struct collection_cache cache;
     struct heap timers;
     struct fair_pool memory;
-    struct buf key;  // scratch, for one key
+    // Scratch, which lasts for one step.
+    struct buf key;
+    struct collection_entries old_entries, new_entries, other_entries;
     bool is_closing;
 };
 
