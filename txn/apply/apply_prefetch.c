@@ -3,6 +3,7 @@
 // overlap. That only costs time while the data is cached, so a shard prefetches only for a while
 // after it has had to defer an entry.
 #include "dataplane/shard/shard_home.h"
+#include "storage/engine/engine_view.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/command/command_txn.h"
 
@@ -40,8 +41,21 @@ static void prefetch_id(struct apply *self, struct shard_id id, struct txn_id tx
     self->budget = before;
 }
 
+// Reads what the store has in memory, and requests nothing.
+struct probe {
+    struct engine_view view;
+    struct mvcc_reader *reader;  // NULL until the first read
+};
+
+static bool is_cached(struct probe *self, struct slice key) {
+    struct mvcc_version version;
+    if (self->reader == NULL) { self->reader = mvcc_reader_create(&self->view.base); }
+    const enum status st = mvcc_read_stored(self->reader, key, HLC_MAX, &version);
+    return st == STATUS_OK || st == STATUS_NOT_FOUND;
+}
+
 static void prefetch_commit(struct apply *self, struct shard_id id, struct slice commit,
-                            bool prepares) {
+                            bool prepares, struct probe *probe) {
     struct command_commit_reader reader;
     if (command_commit_open(&reader, commit) != STATUS_OK) { return; }
     prefetch_id(self, id, reader.txn, prepares);
@@ -56,7 +70,10 @@ static void prefetch_commit(struct apply *self, struct shard_id id, struct slice
     for (uint32_t i = 0; i < reader.condition_count; i++) {
         struct command_condition condition;
         if (command_commit_next_condition(&reader, &condition) != STATUS_OK) { return; }
-        prefetch(self, condition.key, SLICE_EMPTY);
+        // The Bloom filters usually prove an absence, for a fraction of the cost of a job.
+        if (condition.kind != COMMAND_ABSENT || !is_cached(probe, condition.key)) {
+            prefetch(self, condition.key, SLICE_EMPTY);
+        }
     }
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
@@ -76,6 +93,8 @@ void apply__prefetch(void *ctx, struct shard_id id, const struct log_entry *entr
                      uint32_t count) {
     struct apply *self = ctx;
     struct apply_shard *shard = apply__shard(self, id);
+    struct probe probe = {0};
+    engine_view_init(&probe.view, self->engine, ENGINE_REACH_CACHE);
     for (uint32_t i = 0; i < count && shard->prefetches > 0 && !shard->hollow; i++) {
         struct command_prepare_view prepare;
         uint64_t name = 0;
@@ -83,9 +102,10 @@ void apply__prefetch(void *ctx, struct shard_id id, const struct log_entry *entr
         if (entries[i].kind != LOG_ENTRY_COMMAND) { continue; }
         shard->prefetches--;
         if (!command_is_prepare(payload)) {
-            prefetch_commit(self, id, command_named_open(payload, &name), false);
+            prefetch_commit(self, id, command_named_open(payload, &name), false, &probe);
         } else if (command_prepare_decode(payload, &prepare) == STATUS_OK) {
-            prefetch_commit(self, id, prepare.part, true);
+            prefetch_commit(self, id, prepare.part, true, &probe);
         }
     }
+    mvcc_reader_destroy(probe.reader);
 }

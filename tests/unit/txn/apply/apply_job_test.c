@@ -246,6 +246,30 @@ TEST(test_a_read_that_is_known_to_be_valid_is_not_prefetched) {
     fake_jobs_finish(&jobs);
 }
 
+// Returns whether a commit that requires the key to be absent makes the shard prefetch it.
+static bool prefetches_absent(struct slice key, bool is_cached) {
+    const struct command_condition absent = {COMMAND_ABSENT, .key = key};
+    struct codec_writer w = codec_rewrite(&f.payload);
+    command_commit_encode(
+        &w, &(struct command_commit){fixture_id(1), .condition_count = 1, .conditions = &absent});
+    sim_engine_set_misses(f.engine, is_cached ? 0 : 1);
+    m->foresee(m->ctx, ONE,
+               &(struct log_entry){.kind = LOG_ENTRY_COMMAND, .payload = buf_slice(&f.payload)}, 1);
+    fake_jobs_finish(&jobs);
+    sim_engine_set_misses(f.engine, 1);
+    struct mvcc_version version;
+    return apply_try_read(f.apply, key, HLC_MAX, &version) == STATUS_NOT_FOUND;
+}
+
+TEST(test_an_absent_key_is_prefetched_only_if_the_cache_cannot_tell) {
+    add_entry(1, OPS(EXISTS("k001")));
+    make_cold();
+    (void)apply_cold(1);
+    assert_true(prefetches_absent(SLICE_LITERAL("\0\0\0\1x"), false));
+    assert_false(prefetches_absent(SLICE_LITERAL("\0\0\0\1y"), true));
+    fake_jobs_finish(&jobs);
+}
+
 TEST(test_an_entry_may_read_more_than_any_cache_holds) {
     enum { KEYS = 24 };
     static char value[1000000];
