@@ -187,7 +187,7 @@ static bool takes_load(const struct operations_view *view, const struct candidat
                operations__leader_rank(self, keyspace, source);
 }
 
-uint64_t operations__heirs(struct operations_view *view, const struct shard_descriptor *shard) {
+uint64_t operations__successors(struct operations_view *view, const struct shard_descriptor *shard) {
     const struct operations *self = view->operations;
     struct candidate candidate = candidate_of(view, shard);
     candidate.leader = operations__set_of(view, self->self);
@@ -196,15 +196,15 @@ uint64_t operations__heirs(struct operations_view *view, const struct shard_desc
         return 0;
     }
     const uint32_t from = operations__first(candidate.leader);
-    uint64_t heirs = 0;
+    uint64_t successors = 0;
     for (uint64_t rest = takers_of(view, &candidate, from); rest != 0; rest &= rest - 1) {
         const uint32_t to = operations__first(rest);
         if (!view->places[to].unhealthy && takes_load(view, &candidate, from, to) &&
             keeps_placement(view, &candidate, from, to)) {
-            heirs |= operations__bit(to);
+            successors |= operations__bit(to);
         }
     }
-    return heirs;
+    return successors;
 }
 
 // A busy leader sends one copy at a time, which bounds what its clients lose.

@@ -418,7 +418,7 @@ const struct shard_descriptor *operations__balance(struct operations_view *view,
                                                    const struct catalog_steer *ordered,
                                                    struct operations_plan *out);
 // Returns the nodes to which load could move this node's replica together with its leadership.
-uint64_t operations__heirs(struct operations_view *view, const struct shard_descriptor *shard);
+uint64_t operations__successors(struct operations_view *view, const struct shard_descriptor *shard);
 bool operations__is_ordered(const struct catalog_steer *steer, struct shard_id shard);
 
 // --- operations_moves.c ---

@@ -298,10 +298,10 @@ static struct node_id least_loaded(const struct operations *self,
     return next.rank == rank ? next.node : (struct node_id){0};
 }
 
-static bool has_lighter_heir(const struct operations *self, const struct shard_descriptor *shard) {
+static bool has_lighter_successor(const struct operations *self, const struct shard_descriptor *shard) {
     struct operations_view *view = operations__view_of_nodes(self);
     bool found = false;
-    for (uint64_t rest = operations__heirs(view, shard); rest != 0 && !found; rest &= rest - 1) {
+    for (uint64_t rest = operations__successors(view, shard); rest != 0 && !found; rest &= rest - 1) {
         found = gap_for(self, view->places[operations__first(rest)].node->id, 0) > 0;
     }
     mem_free(view);
@@ -319,7 +319,7 @@ struct node_id operations_right_leader(const struct operations *self,
     const struct node_id to = least_loaded(self, shard, busier);
     const uint32_t half = operations__rate(operations__shard(self, shard->id)) / 2;
     if (to.v != 0 && gap_for(self, to, half) > 0) { return to; }
-    const bool helps = (to.v != 0 && gap_for(self, to, 0) > 0) || has_lighter_heir(self, shard);
+    const bool helps = (to.v != 0 && gap_for(self, to, 0) > 0) || has_lighter_successor(self, shard);
     return helps ? self->self : (struct node_id){0};
 }
 
