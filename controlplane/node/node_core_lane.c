@@ -48,8 +48,9 @@ void node_core__create_shard_parts(struct node_core *self) {
     }
     lane->replicas = node_replicas_create(
         lane, &(struct node_replicas_config){self, catalog, self->group, config->log});
-    lane->members = node_members_create(
-        lane, &(struct node_members_config){self, catalog, &self->tasks[NODE_TASK_MEMBERS]});
+    lane->members =
+        node_members_create(lane, &(struct node_members_config){self, catalog, self->operations,
+                                                                &self->tasks[NODE_TASK_MEMBERS]});
     lane->splits = node_splits_create(
         lane, &(struct node_splits_config){self, catalog, self->operations, &self->support});
     const struct node_merges_config merges = {self,         catalog,    self->group,

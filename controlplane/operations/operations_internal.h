@@ -234,6 +234,9 @@ int64_t operations__hysteresis_ns(const struct operations *self);
 uint32_t operations__leader_rank(const struct operations *self,
                                  const struct catalog_keyspace *keyspace,
                                  const struct catalog_node *node);
+// Returns how well a node suits as the successor of a leader that is moved; lower is better.
+uint64_t operations__successor_rank(const struct operations *self,
+                                    const struct shard_descriptor *shard, struct node_id id);
 // Returns the positions in `nodes` of the fit voters in the shard's best leader region.
 uint64_t operations__best_leaders(const struct operations *self,
                                   const struct shard_descriptor *shard);

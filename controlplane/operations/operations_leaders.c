@@ -91,6 +91,30 @@ uint32_t operations__leader_rank(const struct operations *self,
     return catalog_region_place(keyspace->policy.leaders, slice_from_string(node->region));
 }
 
+// Within the best region, the newest member goes first, so that a leader's work moves with its
+// replica.
+uint64_t operations__successor_rank(const struct operations *self,
+                                    const struct shard_descriptor *shard, struct node_id id) {
+    const struct catalog_node *node = catalog_node(self->catalog, id);
+    if (node == NULL) { return UINT64_MAX; }
+    const uint64_t rank = operations__leader_rank(self, operations__keyspace(self, shard), node);
+    const struct shard_replica *member = shard_descriptor_replica(shard, id);
+    const uint64_t age = member != NULL ? shard->config_epoch - member->incarnation + 1 : 0;
+    return rank << 32 | min_u64(age, UINT32_MAX);
+}
+
+void operations_sort_successors(const struct operations *self, const struct shard_descriptor *shard,
+                                struct shard_target out[SHARD_REPLICAS_MAX]) {
+    for (uint32_t i = 0; i < shard->target_count; i++) {
+        const uint64_t rank = operations__successor_rank(self, shard, shard->targets[i].node);
+        uint32_t at = i;
+        for (; at > 0 && operations__successor_rank(self, shard, out[at - 1].node) > rank; at--) {
+            out[at] = out[at - 1];
+        }
+        out[at] = shard->targets[i];
+    }
+}
+
 struct successor {
     struct node_id node;  // 0 = there is none
     uint32_t rank;

@@ -34,6 +34,10 @@ uint32_t operations_hot_load(const struct operations *self);
 struct node_id operations_right_leader(const struct operations *self,
                                        const struct shard_descriptor *shard);
 
+// Copies the shard's targets, in the order in which they should succeed a leader that is moved.
+void operations_sort_successors(const struct operations *self, const struct shard_descriptor *shard,
+                                struct shard_target out[SHARD_REPLICAS_MAX]);
+
 // Returns whether a split by load would separate keys that commit together: the shard is led with
 // its partners, or a recent split of it proved harmful.
 bool operations_blocks_split(const struct operations *self, struct shard_id shard);

@@ -126,20 +126,24 @@ static uint64_t holders_of(const struct operations_view *view,
     return set;
 }
 
-// A leader that leaves hands over to the member that replaces it (replica_members.c).
 uint64_t operations__leader_among(const struct operations_view *view,
                                   const struct shard_descriptor *shard, uint64_t members) {
     const struct node_id reporter =
         operations__shard(view->operations, shard->id)->affinity.reporter;
     const uint64_t leader = operations__set_of(view, reporter);
     if (leader == 0 || (leader & members) != 0) { return leader; }
-    const uint64_t coming = members & ~holders_of(view, shard);
-    if (coming != 0) { return operations__bit(operations__first(coming)); }
-    const struct shard_replica *newest = &shard->replicas[0];
-    for (uint32_t i = 1; i < shard->replica_count; i++) {
-        if (shard->replicas[i].incarnation > newest->incarnation) { newest = &shard->replicas[i]; }
+    uint64_t successor = 0;
+    uint64_t best = UINT64_MAX;
+    for (; members != 0; members &= members - 1) {
+        const uint32_t at = operations__first(members);
+        const uint64_t rank =
+            operations__successor_rank(view->operations, shard, view->places[at].node->id);
+        if (rank < best) {
+            successor = operations__bit(at);
+            best = rank;
+        }
     }
-    return operations__set_of(view, newest->node);
+    return successor;
 }
 
 static void add_rates(struct operations_view *view, const struct shard_descriptor *shard,

@@ -131,16 +131,22 @@ static bool has_too_few_copies(const struct replica_members_view *view) {
     return !replica_members_majority(view->members, has_confirmed_copy, view);
 }
 
-// Prefers a voter that has just come, so that the leader's work moves with its replica.
+// Prefers the earliest target. A canceled move has none.
 static struct node_id successor_of(const struct replica_members_view *view) {
-    struct node_id first = {0};
+    struct node_id best = {0};
+    uint32_t best_place = UINT32_MAX;
     for (uint32_t i = 0; i < view->members->count; i++) {
-        const struct raft_member *member = &view->members->members[i];
-        if (!may_succeed(view, i)) { continue; }
-        if (!member->outgoing) { return member->node; }
-        if (first.v == 0) { first = member->node; }
+        const struct node_id node = view->members->members[i].node;
+        uint32_t place = 0;
+        while (place < view->target_count && !node_id_equal(view->targets[place].node, node)) {
+            place++;
+        }
+        if (place < best_place && may_succeed(view, i)) {
+            best = node;
+            best_place = place;
+        }
     }
-    return first;
+    return best;
 }
 
 // In a joint configuration: the final one, led by somebody who stays.

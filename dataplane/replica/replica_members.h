@@ -53,12 +53,12 @@ struct replica_members_node {
 struct replica_members_view {
     struct node_id self;  // the leader
     const struct raft_membership *members;
-    bool committed;  // they are, and so another change may follow
-    const struct shard_target *targets;
-    uint32_t target_count;  // 0 = nothing is wanted, but a joint configuration is left
-    uint64_t waited_ns;     // how long the step of the progress has been tried
-    uint32_t offered;       // of the progress
-    bool impaired;          // the leader itself
+    bool committed;                      // they are, and so another change may follow
+    const struct shard_target *targets;  // a leader that leaves prefers the first as its successor
+    uint32_t target_count;               // 0 = nothing is wanted, but a joint configuration is left
+    uint64_t waited_ns;                  // how long the step of the progress has been tried
+    uint32_t offered;                    // of the progress
+    bool impaired;                       // the leader itself
     void (*look)(void *ctx, struct node_id node, struct replica_members_node *out);
     void *ctx;
 };

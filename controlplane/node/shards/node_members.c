@@ -10,6 +10,7 @@
 #include "controlplane/node/shards/node_members.h"
 
 #include "controlplane/node/recovery/node_recovery.h"
+#include "controlplane/operations/operations_load.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -150,8 +151,10 @@ static void on_time(void *ctx) {
         // After a crash, the catalog may show a move that a recovery has canceled.
         const bool canceled = node_core__predates_recovery(at, replica_incarnation(replica));
         const uint64_t reported_epoch = has_unreported_split(at, replica) ? 0 : at->config_epoch;
+        struct shard_target targets[SHARD_REPLICAS_MAX];
+        operations_sort_successors(self->config.operations, at, targets);
         // Driving may put further shards onto the list, which may move it.
-        replica_members_drive(replica, at->targets, canceled ? 0 : at->target_count, reported_epoch,
+        replica_members_drive(replica, targets, canceled ? 0 : at->target_count, reported_epoch,
                               &watch.progress);
         self->watches[i++].progress = watch.progress;
     }

@@ -8,6 +8,7 @@
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/node/host/node_task.h"
 #include "controlplane/node/shards/node_lane.h"
+#include "controlplane/operations/operations.h"
 #include "dataplane/replica/replica_members.h"
 
 // The progress of a membership change of a shard that this node leads.
@@ -20,6 +21,7 @@ struct node_watch {
 struct node_members_config {
     struct node_core *core;  // only to call recovery/
     const struct catalog *catalog;
+    const struct operations *operations;
     struct node_task *task;
 };
 

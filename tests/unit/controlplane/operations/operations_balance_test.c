@@ -224,6 +224,26 @@ TEST(test_balance_keeps_regions_and_leader_preferences) {
     assert_in_range(world_holds(world, 6), 11, 13);
 }
 
+static void expect_successors(uint32_t first, uint32_t second) {
+    struct shard_target order[SHARD_REPLICAS_MAX];
+    operations_sort_successors(world->nodes[1].operations, shard(FIRST), order);
+    assert_int_equal(order[0].node.v, first);
+    assert_int_equal(order[1].node.v, second);
+}
+
+TEST(test_balance_moves_a_leader_with_its_replica_only_within_its_region) {
+    start("aba", 1);
+    world_join(world, "b");
+    const struct catalog_steer steer = {
+        1,
+        {{shard(FIRST)->map_version,
+          .place = {{FIRST}, 1, .target_count = 3, .targets = {{{2}}, {{3}}, {{4}}}}}}};
+    assert_int_equal(world_steer(world, &steer), STATUS_OK);
+    expect_successors(4, 2);
+    assert_int_equal(world_alter(world, &(struct catalog_policy){.leaders = "a"}), STATUS_OK);
+    expect_successors(3, 4);
+}
+
 TEST(test_balance_leaves_an_operators_move_alone) {
     start("aaaaaa", 2);
     struct catalog_steer steer = {

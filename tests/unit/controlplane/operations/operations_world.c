@@ -322,7 +322,13 @@ static void carry_out(struct world *self, const struct shard_descriptor *shard) 
     }
     if (newcomer != 0 && is_up(self, state->leader) &&
         shard_descriptor_target(shard, (struct node_id){state->leader}) == NULL) {
-        state->leader = newcomer;
+        struct shard_target successors[SHARD_REPLICAS_MAX];
+        operations_sort_successors(self->nodes[state->leader].operations, shard, successors);
+        const struct shard_target *next = successors;
+        while (next->role != SHARD_VOTER || !is_up(self, next->node.v)) {
+            next++;
+        }
+        state->leader = next->node.v;
         state->term++;
     }
     self->moves += added;

@@ -205,13 +205,16 @@ static void test_members_keep_a_majority_whole(void **state) {
 static void test_members_leaving_leader_transfers_first(void **state) {
     (void)state;
     struct plan plan;
-    start(&plan, 3, "234");
+    start(&plan, 3, "423");
     (void)step(&plan);
     take(&plan);
     (void)step(&plan);
     take(&plan);
     assert_int_equal(step(&plan), REPLICA_MEMBERS_TRANSFER);
-    assert_int_equal(plan.decision.transfer.v, 4);  // it replaces the leader
+    assert_int_equal(plan.decision.transfer.v, 4);  // the first target
+    (void)parse("324", plan.targets);
+    assert_int_equal(step(&plan), REPLICA_MEMBERS_TRANSFER);
+    assert_int_equal(plan.decision.transfer.v, 3);
     plan.sight.unfit[2] = plan.sight.unfit[4] = true;
     assert_int_equal(step(&plan), REPLICA_MEMBERS_TRANSFER);
     assert_false(plan.decision.propose);
