@@ -119,6 +119,7 @@ struct shard_map *catalog_shard_map(struct catalog *self) {
 
 // Position of the first node whose id is not below id.
 static uint32_t catalog_node_position(const struct catalog *self, uint32_t id) {
+    if (id - 1 < self->node_count && self->nodes[id - 1].id.v == id) { return id - 1; }
     uint32_t at = 0;
     while (at < self->node_count && self->nodes[at].id.v < id) {
         at++;

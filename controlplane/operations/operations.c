@@ -52,6 +52,10 @@ const struct catalog_keyspace *operations__keyspace(const struct operations *sel
 // --- Nodes --------------------------------------------------------------------------------------
 
 uint32_t operations__node_position(const struct operations *self, struct node_id id) {
+    // Until a node is removed, they are usually in the order of their ids.
+    if (id.v - 1 < self->node_count && node_id_equal(self->nodes[id.v - 1].id, id)) {
+        return id.v - 1;
+    }
     uint32_t at = 0;
     while (at < self->node_count && !node_id_equal(self->nodes[at].id, id)) {
         at++;
