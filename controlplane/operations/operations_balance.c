@@ -83,6 +83,21 @@ static double weight_min(const struct operations_place *place) {
     return total(place->rates) * (half_of_mean < WEIGHT_MIN ? half_of_mean : WEIGHT_MIN);
 }
 
+static double slowness_of(const struct operations_view *view, uint32_t node) {
+    return operations__slowness(view->operations, view->places[node].node->id);
+}
+
+static struct operations_rates times(struct operations_rates rates, double factor) {
+    for (uint32_t r = 0; r < OPERATIONS_RATES; r++) {
+        rates.of[r] *= factor;
+    }
+    return rates;
+}
+
+static struct operations_rates weighted_rates(const struct operations_view *view, uint32_t node) {
+    return times(view->places[node].rates, slowness_of(view, node));
+}
+
 // The band is relative to the two nodes, because a policy may keep the load off most others.
 static double load_gain(struct operations_rates moved, struct operations_rates from,
                         struct operations_rates to, double band) {
@@ -104,7 +119,8 @@ static bool adds_heat(const struct operations_view *view, struct operations_rate
         !operations__has_load_moves(self)) {
         return false;
     }
-    const double added = busy_of(view, from) * total(moved) / total(source->rates);
+    const double added = busy_of(view, from) * total(moved) * slowness_of(view, to) /
+                         total(weighted_rates(view, from));
     return busy_of(view, to) + added >= NEARLY * operations_hot_load(self) ||
            (operations__is_significant(self, added) &&
             operations__is_busier(self, view->places[to].node->id, source->node->id));
@@ -115,7 +131,11 @@ static double gain_of(const struct search *self, const struct candidate *shard, 
     const struct operations_view *view = self->view;
     const struct operations_rates moved = rates_at(shard, from);
     if (self->cause == OPERATIONS_CAUSE_LOAD) {
-        return load_gain(moved, view->places[from].rates, view->places[to].rates, self->band);
+        // A node may be slow because of this very shard, so the slower node counts.
+        const double slowness =
+            slowness_of(view, slowness_of(view, from) > slowness_of(view, to) ? from : to);
+        return load_gain(times(moved, slowness), weighted_rates(view, from),
+                         weighted_rates(view, to), self->band);
     }
     double gain = 0;
     for (uint32_t r = 0; r < OPERATIONS_RESOURCES; r++) {
@@ -187,7 +207,8 @@ static bool takes_load(const struct operations_view *view, const struct candidat
                operations__leader_rank(self, keyspace, source);
 }
 
-uint64_t operations__successors(struct operations_view *view, const struct shard_descriptor *shard) {
+uint64_t operations__successors(struct operations_view *view,
+                                const struct shard_descriptor *shard) {
     const struct operations *self = view->operations;
     struct candidate candidate = candidate_of(view, shard);
     candidate.leader = operations__set_of(view, self->self);
@@ -244,7 +265,8 @@ static uint64_t sources_of(const struct search *self, const struct candidate *sh
         const struct operations_place *place = &self->view->places[from];
         const struct operations_rates moved = rates_at(shard, from);
         if (total(moved) < weight_min(place) ||
-            load_gain(moved, place->rates, self->least, self->band) <= self->gain) {
+            load_gain(times(moved, slowness_of(self->view, from)), weighted_rates(self->view, from),
+                      self->least, self->band) <= self->gain) {
             sources &= ~operations__bit(from);
         }
     }
@@ -315,7 +337,7 @@ static void run(struct search *self) {
     self->least = (struct operations_rates){{INT32_MAX, INT32_MAX}};
     for (uint32_t i = 0; i < view->count; i++) {
         for (uint32_t r = 0; r < OPERATIONS_RATES && view->places[i].refusal == NULL; r++) {
-            const double rate = view->places[i].rates.of[r];
+            const double rate = weighted_rates(view, i).of[r];
             if (rate < self->least.of[r]) { self->least.of[r] = rate; }
         }
     }

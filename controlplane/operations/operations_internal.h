@@ -32,6 +32,7 @@ struct operations_node {
     struct operations_step steps[OPERATIONS_STEPS_MAX];
     struct operations_load load;
     double cost_us;              // loop time per request
+    double excess_cost;          // its slowness, minus 1
     int64_t pressure_ns;         // grows while a move would relieve it; kept by the controller
     struct node_id bypasses[2];  // the broken link for which this leaving node is needed; 0 = none
 };
@@ -143,6 +144,7 @@ struct operations {
     int64_t even_ns;                 // when this node last had no load worth shedding
     int64_t shed_ns;                 // when it last shed some
     int64_t weighed_ns;              // when the controller last weighed moves by load
+    int64_t slowness_ns;             // when the nodes' slowness was last updated
     struct operations_average busy;  // these three as in operations_load
     struct operations_average requests;
     double led_rate;
@@ -220,6 +222,11 @@ struct operations_cost {
 struct operations_cost operations__cost(const double rates[HEAT_CLASS_COUNT]);
 // Returns whether a load is worth a transfer of leaders.
 bool operations__is_significant(const struct operations *self, double load);
+
+// --- operations_slowness.c ---
+void operations__update_slowness(struct operations *self);
+// Returns the factor, at least 1, by which the balancers multiply the node's rates.
+double operations__slowness(const struct operations *self, struct node_id node);
 
 // --- operations_affinity.c ---
 // Finds the groups of shards that commit together, and chooses their hosts.

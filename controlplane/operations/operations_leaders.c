@@ -118,11 +118,20 @@ void operations_sort_successors(const struct operations *self, const struct shar
 struct successor {
     struct node_id node;  // 0 = there is none
     uint32_t rank;
-    uint32_t weight;
+    uint64_t weight;
     uint32_t bit;  // of its place among the members
 };
 
 enum weight { BY_COUNT, BY_LOAD };
+
+// Returns what a rate weighs on the node.
+static uint64_t weighted(const struct operations *self, struct node_id node, uint64_t rate) {
+    return (uint64_t)((double)rate * operations__slowness(self, node));
+}
+
+static uint64_t rate_at(const struct operations *self, struct node_id node) {
+    return weighted(self, node, operations__node(self, node)->load.led_rate);
+}
 
 // Returns the member if it is a voter that has been fit to lead for `fit_ns`; otherwise NULL.
 static const struct catalog_node *fit_voter(const struct operations *self,
@@ -145,7 +154,7 @@ static struct successor successor_of(const struct operations *self,
         const struct catalog_node *node = fit_voter(self, &shard->replicas[i], fit_ns);
         const struct operations_node *known = operations__node(self, id);
         if (node == NULL || node_id_equal(id, self->self) || (refused >> i & 1) != 0) { continue; }
-        const uint32_t weight = by == BY_LOAD ? known->load.led_rate : known->health.leads;
+        const uint64_t weight = by == BY_LOAD ? rate_at(self, id) : known->health.leads;
         const struct successor next = {id, operations__leader_rank(self, keyspace, node), weight,
                                        1U << i};
         if (best.node.v == 0 || next.rank < best.rank ||
@@ -294,8 +303,9 @@ static void gather(struct operations *self, const struct operations_replicas *re
 // --- By load
 // A group that is led together moves as a whole, and its root stands for it.
 
-static uint64_t rate_at(const struct operations *self, struct node_id node) {
-    return operations__node(self, node)->load.led_rate;
+// A node may be slow because of the very shard that would move, so the slower node counts.
+static uint64_t weight_of_move(const struct operations *self, struct node_id to, uint64_t rate) {
+    return max_u64(weighted(self, self->self, rate), weighted(self, to, rate));
 }
 
 static bool is_significant(const struct operations *self, uint64_t rate) {
@@ -309,7 +319,7 @@ static uint64_t gap_for(const struct operations *self, struct node_id to, uint64
     const uint64_t other = rate_at(self, to);
     if (own * PERCENT < other * MORE_PERCENT) { return 0; }
     const uint64_t gap = own - other;
-    const bool fits = rate * PERCENT <= gap * FIT_PERCENT;
+    const bool fits = weight_of_move(self, to, rate) * PERCENT <= gap * FIT_PERCENT;
     return fits && is_significant(self, gap) ? gap : 0;
 }
 
@@ -322,10 +332,12 @@ static struct node_id least_loaded(const struct operations *self,
     return next.rank == rank ? next.node : (struct node_id){0};
 }
 
-static bool has_lighter_successor(const struct operations *self, const struct shard_descriptor *shard) {
+static bool has_lighter_successor(const struct operations *self,
+                                  const struct shard_descriptor *shard) {
     struct operations_view *view = operations__view_of_nodes(self);
     bool found = false;
-    for (uint64_t rest = operations__successors(view, shard); rest != 0 && !found; rest &= rest - 1) {
+    for (uint64_t rest = operations__successors(view, shard); rest != 0 && !found;
+         rest &= rest - 1) {
         found = gap_for(self, view->places[operations__first(rest)].node->id, 0) > 0;
     }
     mem_free(view);
@@ -343,7 +355,8 @@ struct node_id operations_right_leader(const struct operations *self,
     const struct node_id to = least_loaded(self, shard, busier);
     const uint32_t half = operations__rate(operations__shard(self, shard->id)) / 2;
     if (to.v != 0 && gap_for(self, to, half) > 0) { return to; }
-    const bool helps = (to.v != 0 && gap_for(self, to, 0) > 0) || has_lighter_successor(self, shard);
+    const bool helps =
+        (to.v != 0 && gap_for(self, to, 0) > 0) || has_lighter_successor(self, shard);
     return helps ? self->self : (struct node_id){0};
 }
 
@@ -414,7 +427,7 @@ static void weigh_transfer(const struct operations *self, const struct operation
     }
     transfer.gap = gap_for(self, transfer.to, transfer.rate);
     if (transfer.to.v == 0 || transfer.gap == 0) { return; }
-    out->rate += transfer.rate;
+    out->rate += weighted(self, self->self, transfer.rate);
     if (yields) { keep_best(out, &transfer); }
 }
 
@@ -448,7 +461,7 @@ static void shed_load(struct operations *self, const struct operations_replicas 
              known != NULL; known = moves_with(self, known)) {
             if (!hand_over(self, replicas, known->id, next->to)) { continue; }
             MARK("operations.shed_load");
-            moved += operations__rate(known);
+            moved += weight_of_move(self, next->to, operations__rate(known));
             self->shed_ns = self->now_ns;
         }
     }
@@ -461,7 +474,8 @@ static uint32_t overloaded_by(const struct operations *self, const struct shard_
                               uint32_t rate) {
     uint32_t members = 0;
     for (uint32_t i = 0; i < shard->replica_count && rate > 0; i++) {
-        const uint64_t after = rate_at(self, shard->replicas[i].node) + rate;
+        const struct node_id to = shard->replicas[i].node;
+        const uint64_t after = rate_at(self, to) + weight_of_move(self, to, rate);
         if (after > rate_at(self, self->self) && is_significant(self, 2 * after)) {
             members |= 1U << i;
         }
@@ -492,7 +506,7 @@ static void even_out(struct operations *self, const struct operations_replicas *
     if (next.node.v == 0 || next.rank > rank) { return; }
     const uint32_t leads = operations__node(self, self->self)->health.leads;
     if (rests(self, shard, known) || !is_settled(self) || leads < next.weight + FEWER_MIN ||
-        (uint64_t)leads * PERCENT < (uint64_t)next.weight * MORE_PERCENT ||
+        (uint64_t)leads * PERCENT < next.weight * MORE_PERCENT ||
         quota->by_number > (leads - next.weight) / 2 / EVEN_WITHIN_S) {
         return;
     }
@@ -503,6 +517,7 @@ void operations_lead(struct operations *self, const struct operations_replicas *
     const bool avoids = operations_avoids_leading(self);
     const bool balances = !avoids && catalog_setting(self->catalog, CATALOG_KEY_LEADERS) != 0;
     operations__find_groups(self);
+    operations__update_slowness(self);
     if (balances) {
         if (is_settled(self)) { gather(self, replicas); }
         shed_load(self, replicas);

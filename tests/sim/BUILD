@@ -531,7 +531,7 @@ lightcone_cc_library(
     size = size,
     srcs = ["growth_test.c"],
     copts = ["-DNODES=%d" % nodes],
-    tags = [tier],
+    tags = ["full"],
     deps = [
         ":traffic",
         "//controlplane/catalog",
@@ -539,9 +539,9 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/obs",
     ],
-) for name, nodes, size, tier in [
-    ("growth_test", 12, "large", "full"),
-    ("large_growth_test", 64, "enormous", "manual"),
+) for name, nodes, size in [
+    ("growth_test", 12, "large"),
+    ("large_growth_test", 64, "enormous"),
 ]]
 
 lightcone_cc_test(

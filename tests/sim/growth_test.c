@@ -19,9 +19,12 @@
 
 #define KEY SLICE_LITERAL("\0\0\0\1key")
 enum { MINUTE = 60, FIRST = CATALOG_FIRST_DATA_SHARD, HOSTS = 4, TEXT_SIZE = 1 << 16 };
+// In minutes. A second of 64 nodes is dear, so they are watched for only twice ranges.busy_ms.
+enum { WATCHED = NODES > 12 ? 2 : 5 };
 
 static struct fleet *fleet;
 static struct traffic traffic;
+static double best_rate;  // of any 10 s
 static char text[TEXT_SIZE];
 
 static void set(enum catalog_key key, uint64_t value) {
@@ -42,14 +45,22 @@ static void join(uint32_t count) {
     }
 }
 
+// Periodic messages between all pairs of nodes take most of the test's time.
+static void space_out_messages(struct node_core_config *config) {
+    config->gossip_interval_ns = config->support_interval_ns = config->frontier_interval_ns =
+        250000000;
+}
+
 static void start(uint32_t nodes, uint32_t shards, enum traffic_keys keys) {
     fleet = fleet_create(3);
+    fleet->configure = space_out_messages;
     join(nodes);
     fleet_run(fleet, 5000);
     assert_int_equal(fleet_keyspace(fleet, "t", shards), STATUS_OK);
     fleet_run(fleet, 3000);
     assert_int_equal(fleet_put(fleet, 1, KEY, 7), STATUS_OK);
     traffic_init(&traffic, fleet, keys);
+    best_rate = 0;
     mark_reset_all();
 }
 
@@ -86,11 +97,10 @@ static void check_hosts(void) {
     }
 }
 
-// Returns the mean rate. No 10 s may fall below 0.8 of the best 10 s before them.
-static double run(uint32_t seconds) {
+// Returns the mean rate. No 10 s may fall below this share of the best 10 s before them.
+static double run_above(uint32_t seconds, double share) {
     double sum = 0;
     double recent = 0;
-    double best = 0;
     for (uint32_t i = 1; i <= seconds; i++) {
         traffic_run(&traffic);
         check_hosts();
@@ -102,26 +112,33 @@ static double run(uint32_t seconds) {
                    traffic.seconds, recent / 10 / traffic_ideal_rate(&traffic, fleet->count),
                    shard_count(), (unsigned)moves(), (unsigned)mark_count("operations.shed_load"));
         }
-        assert_true(recent >= 0.8 * best);
-        best = recent > best ? recent : best;
+        assert_true(recent / 10 >= share * best_rate);
+        if (recent / 10 > best_rate) { best_rate = recent / 10; }
         recent = 0;
     }
     return sum / seconds;
 }
 
-// A keyspace that is split in advance reaches the ideal rate at best.
-static void expect_to_spread(void) {
-    (void)run(9 * MINUTE);
-    assert_true(run(MINUTE) >= 0.8 * traffic_ideal_rate(&traffic, fleet->count));
+static double run(uint32_t seconds) {
+    return run_above(seconds, 0.8);
 }
 
+// A keyspace that is split in advance reaches the ideal rate at best.
+static void expect_to_spread(void) {
+    for (uint32_t minute = 1; run(MINUTE) < 0.8 * traffic_ideal_rate(&traffic, fleet->count);
+         minute++) {
+        assert_true(minute < 10);
+    }
+}
+
+// Shards must stop moving and splitting within ten minutes.
 static void expect_to_settle(void) {
-    (void)run(5 * MINUTE);
-    const uint32_t shards = shard_count();
-    mark_reset_all();
-    (void)run(5 * MINUTE);
-    assert_int_equal(moves(), 0);
-    assert_int_equal(shard_count(), shards);
+    for (uint32_t minute = 1, quiet = 0; quiet < WATCHED; minute++) {
+        const uint64_t changes = moves() + shard_count();
+        (void)run(MINUTE);
+        quiet = moves() + shard_count() == changes ? quiet + 1 : 0;
+        assert_true(minute - quiet <= 10);
+    }
 }
 
 static void add_text(void *ctx, const char *line) {
@@ -151,6 +168,7 @@ TEST(test_growth_of_one_shard_under_writes) {
     expect_to_settle();
 }
 
+#if NODES <= 12
 TEST(test_growth_of_one_shard_under_reads) {
     start(NODES, 1, TRAFFIC_UNIFORM);
     traffic.reads = true;
@@ -163,6 +181,16 @@ TEST(test_growth_onto_nodes_that_join_a_saturated_cluster) {
     (void)run(3 * MINUTE);
     join(NODES);
     expect_to_spread();
+    expect_to_settle();
+}
+
+TEST(test_growth_gives_a_slow_node_no_more_than_it_can_serve) {
+    start(NODES - 1, 4 * (NODES - 1), TRAFFIC_UNIFORM);
+    const double before = run(2 * MINUTE);
+    traffic.slow_node = NODES;
+    join(NODES);
+    (void)run_above(4 * MINUTE, 0.6);  // it must be the bottleneck for a while to be recognized
+    assert_true(run(MINUTE) >= 0.95 * before);
     expect_to_settle();
 }
 
@@ -187,6 +215,7 @@ TEST(test_growth_cancels_a_move_that_holds_up_a_split) {
     (void)run(MINUTE + 20);
     assert_true(catalog_shard(catalog(), (struct shard_id){FIRST})->epoch > epoch);
 }
+#endif
 
 // --- Loads that nothing helps
 
@@ -197,7 +226,7 @@ static void expect_no_loss(uint32_t shards, enum traffic_keys keys, const char *
     const double fixed_rate = run(30);
     set(CATALOG_KEY_SPLITS, 1);
     set(CATALOG_KEY_BALANCE, 1);
-    assert_true(run(4 * MINUTE) >= 0.999 * fixed_rate);
+    assert_true(run(WATCHED * MINUTE) >= 0.999 * fixed_rate);
     assert_int_equal(shard_count(), shards);
     assert_int_equal(moves(), 0);
     assert_true(says(OPERATIONS_ALL, 0, reason));
@@ -218,7 +247,7 @@ TEST(test_growth_leaves_transfers_on_one_shard) {
 TEST(test_growth_ignores_bursts) {
     start(3, 6, TRAFFIC_UNIFORM);
     join(NODES);
-    for (uint32_t second = 0; second < 5 * MINUTE; second++) {
+    for (uint32_t second = 0; second < (WATCHED + 1) * MINUTE; second++) {
         traffic.percent = second % 30 < 5 ? 100 : 5;
         traffic_run(&traffic);
     }

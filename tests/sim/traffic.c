@@ -97,6 +97,7 @@ static void measure(const struct traffic *self, struct loops *loops) {
     }
     for (uint32_t node = 1; node <= self->fleet->count; node++) {
         loops->request[node] += GATEWAY / self->fleet->count;
+        if (node == self->slow_node) { loops->request[node] *= TRAFFIC_SLOWNESS; }
     }
 }
 

@@ -9,6 +9,8 @@
 #include "dataplane/base/prng.h"
 #include "tests/sim/fleet.h"
 
+enum { TRAFFIC_SLOWNESS = 3 };
+
 enum traffic_keys {
     TRAFFIC_UNIFORM,
     TRAFFIC_HOT_KEY,    // nine of ten requests use one key
@@ -23,6 +25,7 @@ struct traffic {
     bool reads;
     // Of what the busiest loop could serve; 0 = there are no requests.
     uint32_t percent;
+    uint32_t slow_node;  // needs TRAFFIC_SLOWNESS times as long for each request; 0 = none
     // Read-only
     double rate;  // of the latest second
     uint32_t seconds;
