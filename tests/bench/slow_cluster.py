@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from peers import BIN, Cluster, SlowDisk, wait
+from peers import BIN, NODE_CACHE_MB, Cluster, SlowDisk, wait
 
 import procfs
 from cluster import Node, move
@@ -97,7 +97,8 @@ class SlowCluster:
         self.pace, self.disk = Pace(folder / "pace"), SlowDisk()
         for node in self.nodes:
             move(node, node.peer, join=[seed.peer for seed in self.nodes[:3]])
-            node.config.write_text(node.config.read_text().replace(f"region: region{node.number}\n", f"region: region\nhost: host{node.number}\n"))
+            config = node.config.read_text().replace("cache_mb: 16\n", f"cache_mb: {NODE_CACHE_MB}\n")
+            node.config.write_text(config.replace(f"region: region{node.number}\n", f"region: region\nhost: host{node.number}\n"))
             node.environment = {"LD_PRELOAD": str(folder / "slow_core.so"), "SLOW_CORE_CONTROL": str(folder / "pace")}
             node.disk, node.own_session = self.disk, False
         self.spares = self.nodes[count:]
