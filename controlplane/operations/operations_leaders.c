@@ -513,6 +513,16 @@ static void even_out(struct operations *self, const struct operations_replicas *
     quota->by_number += hand_over(self, replicas, shard->id, next.node);
 }
 
+// A shard that overloads one loop would overload the next. Each of its leaders would pass it on
+// before it has found a split key, so a leader keeps it for the time of that search.
+static bool stays_for_split(const struct operations *self, const struct operations_shard *known) {
+    const struct catalog_node *own = catalog_node(self->catalog, self->self);
+    return known->awaits_load_split &&
+           operations__node(self, self->self)->health.fault == OPERATIONS_FAULT_LOOP &&
+           !catalog_node_departs(own) && !operations__is_drained(self, own) &&
+           self->now_ns - known->led_ns < operations__setting_ns(self, CATALOG_KEY_RANGES_BUSY_MS);
+}
+
 void operations_lead(struct operations *self, const struct operations_replicas *replicas) {
     const bool avoids = operations_avoids_leading(self);
     const bool balances = !avoids && catalog_setting(self->catalog, CATALOG_KEY_LEADERS) != 0;
@@ -529,8 +539,12 @@ void operations_lead(struct operations *self, const struct operations_replicas *
     for (uint32_t i = 0; i < self->shard_count; i++) {
         if (!self->shards[i].led_here) { continue; }
         const struct shard_descriptor *shard = catalog_shard(self->catalog, self->shards[i].id);
-        if (shard != NULL && avoids) { give_away(self, replicas, shard); }
-        if (shard != NULL && !avoids) { even_out(self, replicas, shard, &quota); }
+        if (shard == NULL) { continue; }
+        if (!avoids) {
+            even_out(self, replicas, shard, &quota);
+        } else if (!stays_for_split(self, &self->shards[i])) {
+            give_away(self, replicas, shard);
+        }
     }
     if (quota.by_region + quota.by_number > 0) { self->handed_ns = self->now_ns; }
 }

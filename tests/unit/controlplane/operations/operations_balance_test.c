@@ -335,6 +335,38 @@ TEST(test_balance_waits_for_a_split_but_not_forever) {
     assert_int_equal(most_applied(), 4000);
 }
 
+// Returns for how many seconds a leader keeps its shard, if leading it gives that node a fault.
+static uint32_t tenure(enum operations_fault fault, bool awaits_split) {
+    start("aaa", 1);
+    load_all(9000, WRITES);
+    world->shards[FIRST].awaits_split = awaits_split;
+    (void)run(2 * MINUTE);
+    uint32_t seconds = 0;
+    for (uint32_t turn = 0; turn < 2; turn++) {
+        const uint32_t leader = world->shards[FIRST].leader;
+        world->nodes[leader].health.fault = fault;
+        for (seconds = 0; world->shards[FIRST].leader == leader && seconds < 10 * MINUTE;
+             seconds++) {
+            (void)run(1);
+        }
+        world->nodes[leader].health.fault = OPERATIONS_HEALTHY;
+    }
+    return seconds;
+}
+
+// Regression: overloaded leaders passed a hot shard on every few seconds, so it never split.
+TEST(test_balance_lets_an_overloaded_leader_split_before_it_hands_over) {
+    assert_in_range(tenure(OPERATIONS_FAULT_LOOP, true), MINUTE - 5, MINUTE + 5);
+}
+
+TEST(test_balance_hands_over_at_once_if_no_split_is_due) {
+    assert_in_range(tenure(OPERATIONS_FAULT_LOOP, false), 1, 5);
+}
+
+TEST(test_balance_hands_over_at_once_for_a_slow_disk) {
+    assert_in_range(tenure(OPERATIONS_FAULT_DISK, true), 1, 5);
+}
+
 TEST(test_balance_cancels_a_slow_move_for_a_split_once) {
     start("aaa", 2);
     load_all(4000, WRITES);
