@@ -234,7 +234,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     for run in scale, grow, add, harm:
         mode = modes.add_parser(run.__name__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
         mode.set_defaults(run=run)
-        mode.add_argument("--factor", type=int, default=50 if run is scale else 30, help="how many times slower the loops run")
+        mode.add_argument("--factor", type=int, default=30 if run is harm else 50, help="how many times slower the loops run")
         mode.add_argument("--in-flight", type=int, default=128 if run is scale else 192, help="requests per node")
         if run is scale:
             mode.add_argument("--nodes", type=int, nargs="+", default=list(GAINS), help=f"sizes to compare with {BASE_NODES} nodes")
