@@ -125,10 +125,29 @@ static void print_plan(struct cli *cli, const Lightcone__V1__NodeChangeResponse 
     (void)fflush(cli->out);
 }
 
-static enum cli_exit add_nodes_of_host(struct cli *cli, const char *host,
+// Without `advertise.peer`, a host is known by its IP address. The name in its nodes' client
+// addresses stands for it too, unless several hosts share that name.
+static const char *host_named(const Lightcone__V1__NodeListResponse *list, const char *name) {
+    const size_t size = strlen(name);
+    const char *found = NULL;
+    for (size_t i = 0; i < list->n_nodes; i++) {
+        const Lightcone__V1__Node *node = list->nodes[i];
+        if (node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_DECOMMISSIONED) { continue; }
+        if (strcmp(node->host, name) == 0) { return name; }
+        if (strncmp(node->rpc_address, name, size) != 0 || node->rpc_address[size] != ':') {
+            continue;
+        }
+        if (found != NULL && strcmp(found, node->host) != 0) { return name; }
+        found = node->host;
+    }
+    return found != NULL ? found : name;
+}
+
+static enum cli_exit add_nodes_of_host(struct cli *cli, const char *name,
                                        Lightcone__V1__NodeChangeRequest *request) {
     const Lightcone__V1__NodeListResponse *list = ASK(cli, NodeList, NULL, NULL, .direct = true);
     if (list == NULL) { return cli->failure; }
+    const char *host = host_named(list, name);
     for (size_t i = 0; i < list->n_nodes && request->n_nodes < OPERATION_NODES_MAX; i++) {
         const Lightcone__V1__Node *node = list->nodes[i];
         if (node->state != LIGHTCONE__V1__NODE_STATE__NODE_STATE_DECOMMISSIONED &&

@@ -153,6 +153,9 @@ class MachineLossTest(unittest.TestCase):
             return [node["host"] for node in self.ask("node", "list")["nodes"] if node["state"] == "drained"]
 
         self.prepare(by_setting=True)
+        for node in self.machines[1]:
+            node.advertised_rpc = node.rpc.replace("127.0.0.1", "localhost")
+            node.config.write_text(node.config.read_text() + f"advertise.rpc: {node.advertised_rpc}\n")
         self.start()
         self.assertEqual(order("drain", "--host", "machine1").count("is drained and can be stopped"), 2)
         self.assertIn("would have no majority", order("drain", "--host", "machine2"))
@@ -160,7 +163,8 @@ class MachineLossTest(unittest.TestCase):
         self.assertIn('no such host "machine"', order("drain", "--host", "machine"))
         for words in (), ("1", "--host", "machine0"):
             self.assertIn("expected either NODE or --host", order("drain", *words))
-        order("undrain", "--host", "machine1")
+        self.assertIn('no such host "127.0.0.1"', order("undrain", "--host", "127.0.0.1"))  # two hosts have this client address
+        order("undrain", "--host", "localhost")
         wait(lambda: not drained(), what="the end of the drain")
         self.assertIn("too few hosts remain", order("decommission", "--host", "machine1", "--plan"))
 
