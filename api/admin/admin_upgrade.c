@@ -97,7 +97,9 @@ void admin__cluster_upgrade(struct admin_call *call) {
             (void)snprintf(text, sizeof(text), "there is no node %" PRIu32, node.v);
         } else if (node_id_equal(node, node_self(call->admin->node)->id) ||
                    peer_of(call, node).is_heard) {
-            (void)snprintf(text, sizeof(text), "node %" PRIu32 " is alive and cannot be excluded",
+            (void)snprintf(text, sizeof(text),
+                           "node %" PRIu32 " is alive and cannot be excluded; if it "
+                           "hangs, kill its process and try again",
                            node.v);
         } else {
             continue;

@@ -204,7 +204,8 @@ static const char *advice_for(const char *reason) {
         {"sequential", "The load moves through the keys in order, so a split cannot help. "
                        "Prefix the keys with a hash or a tenant id."},
         {"spanning", "Cross-shard transactions would cost more than a split saves. "
-                     "Give keys that are used together a common prefix."},
+                     "Give keys that are used together a common prefix, or divide an indexed "
+                     "collection into several."},
         {"no_spare_node", "No node that may lead it is less busy. "
                           "Add nodes in its leader region, and keep the `balance` setting on."},
         {"changing", "It cannot split during a move or a merge, or while a replica lags."},
