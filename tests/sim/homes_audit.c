@@ -78,12 +78,21 @@ static uint64_t needed_commits(struct sim_world *world) {
     return count;
 }
 
+static bool none_flushes(struct sim_world *world) {
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        if (world->nodes[i].up && world->nodes[i].flushing) { return false; }
+    }
+    return true;
+}
+
 static void isolate(struct sim_world *world) {
     struct prng *prng = &world->homes.prng;
     sim_homes_cut(world, SIM_CUT_ALL, 3600 * SECOND);
     // Only the real schedule flushes because the catalog has changed. Otherwise a timer does.
     const uint64_t timer_ns = world->plan.real_schedule ? 0 : world->plan.flush_ns + SECOND / 10;
     (void)sim_world_until(world, max_u64(prng_between(prng, SECOND, 4 * SECOND), timer_ns), never);
+    // The timer's flush may have begun only just now.
+    if (timer_ns != 0) { (void)sim_world_until(world, 4 * SECOND, none_flushes); }
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         struct sim_node *node = &world->nodes[i];
         if (!node->up || !prng_chance(prng, 1, 3)) { continue; }
