@@ -51,6 +51,24 @@ def transactions(site: Deployment) -> None:
     assert site.cli("elect notes chief --text ada -- lightcone elect notes chief --leader").endswith("\tada\n")
 
 
+def documents(site: Deployment) -> None:
+    site.cli("keyspace create people")
+    site.cli("doc index create people users by_email email:string --unique")
+    site.cli("doc insert people users 1 -", '{"email": "ada@example.com", "cents": 5}')
+    site.cli("doc put people users 2 -", '{"email": "bob@example.com", "cents": 7}')
+    assert "by_email" in site.cli("doc insert people users 3 -", '{"email": "ada@example.com"}', code=1)
+    site.cli("doc update people users 1 --add cents=10")
+    assert site.json("doc get people users 1")["document"] == {"email": "ada@example.com", "cents": 15}
+    assert [it["key"] for it in site.json("doc find people users by_email bob@example.com")["documents"]] == [2]
+    assert site.cli("query people - --format csv", "SELECT sum(doc->>'cents') AS cents FROM users").split() == ["cents", "22"]
+    site.cli("doc delete people users 2")
+    assert site.cli("doc count people users by_email").split() == ["1"]
+    site.cli("doc index verify people users")
+    assert [it["name"] for it in site.json("doc index list people users")["indexes"]] == ["by_email"]
+    site.cli("doc index drop people users by_email")
+    assert site.json("doc index list people users")["indexes"] == []
+
+
 def keyspaces(site: Deployment) -> None:
     site.cli("keyspace delete copy")
     site.shows("keyspace list --deleted", r"\bcopy\b")

@@ -18,8 +18,8 @@ from root import Root  # noqa: E402
 
 STEPS = (
     routine.deploy, routine.sandbox, routine.checklist, routine.console,
-    command.keys, command.transactions, command.keyspaces, command.shards, command.nodes, command.access, command.outbox, command.ledger,
-    command.scheduled_backups, command.etcd_import, command.diagnostics,
+    command.keys, command.transactions, command.documents, command.keyspaces, command.shards, command.nodes, command.access, command.outbox,
+    command.ledger, command.scheduled_backups, command.etcd_import, command.diagnostics,
     job.start, routine.certificate_rotation, routine.rolling_restart,
     failure.crash, failure.host_loss, failure.region_outage, failure.point_in_time_restore, failure.tenant_restore,
     job.takeover, failure.cluster_restore, job.restored,
