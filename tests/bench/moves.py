@@ -81,7 +81,7 @@ def measure(name: str, program: str, options: argparse.Namespace) -> None:
     with cluster, contextlib.ExitStack() as stack:
         cluster.found()
         cli("cluster", "settings", "splits=off", "balance=off", address=cluster.addresses)
-        cluster.create(KEYSPACE, shards=1)
+        cluster.create(KEYSPACE, shards=1, strict=True)  # not the default of release 0.5
         split_at(cluster.nodes[0], KEYSPACE, b"\0")  # the log of a right half has no beginning, so a new replica needs a snapshot
         shard, nodes = shard_at(cluster.nodes[0], KEYSPACE, b"\0"), cluster.node_ids()
         leader = cluster.leader_of(shard.id, cluster.nodes[0])
