@@ -28,6 +28,7 @@ lightcone_cc_library(
         "//deploy/bazel/sys:openssl",
         "//deploy/bazel/sys:protobuf_c",
         "//deploy/bazel/sys:pthread",
+        "//txn/collection:format",
         "//txn/command",
     ],
 )

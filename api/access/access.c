@@ -86,11 +86,14 @@ static const struct access_fault *authorize(struct access_pass *pass, struct sli
     if (fault == &ACCESS__WRONG_TOKEN && is_flood(pass->access)) { fault = &FLOOD; }
     if (fault == NULL || !access__refuses(&view, fault, NULL)) {
         fault = access__level_fault(&view, weigh(pass, request));
+        if (fault != NULL && access__jobs_need(&view, request)) { fault = NULL; }
         pass->owes_role = fault != NULL && view.fault == NULL && pass->is_declarative;
         if (pass->owes_role || (fault != NULL && !access__refuses(&view, fault, NULL))) {
             fault = NULL;
         }
     }
+    pass->audit_mark = access_rights_audit_mark(view.rights);
+    if (fault == NULL && pass->audit_mark != 0) { fault = access__record_call(&view, request); }
     access_view_close(&view);
     return fault;
 }
@@ -256,7 +259,7 @@ static struct access_table *compile(const struct catalog *catalog) {
         if (catalog_keyspace_is_deleted(keyspace)) { continue; }
         source.keyspaces[source.keyspace_count++] = keyspace;
     }
-    struct access_table *table = access_table_create(&source);
+    struct access_table *table = access__table_with_jobs(source, catalog);
     mem_free(source.grants);
     mem_free(source.tokens);
     mem_free(source.keyspaces);
@@ -272,11 +275,14 @@ void access_set_catalog(struct access *self, const struct catalog *catalog) {
     }
     // Only this thread writes the pointer.
     struct access_table *before = self->table;
-    if (before != NULL && version == self->version && keyspace_count == self->keyspace_count) {
+    const uint64_t jobs_digest = access__jobs_digest(catalog);
+    if (before != NULL && version == self->version && keyspace_count == self->keyspace_count &&
+        jobs_digest == self->jobs_digest) {
         return;
     }
     struct access_table *table = compile(catalog);
     self->version = version;
+    self->jobs_digest = jobs_digest;
     self->keyspace_count = keyspace_count;
     self->only_logs = access_table_only_logs(table);
     (void)pthread_mutex_lock(&self->mu);
@@ -299,7 +305,7 @@ void access_turn(struct access *self, uint64_t now_ns) {
 // --- Making ---
 
 enum status access_create(const char *audit_file, struct access **out, struct err *err) {
-    static const char *const reasons[] = {"unauthenticated", "denied", "tokens", "logged"};
+    static const char *const reasons[] = {"unauthenticated", "denied", "tokens", "logged", "audit"};
     struct audit *audit = NULL;
     const enum status st = audit_create(audit_file, &audit, err);
     if (st != STATUS_OK) { return st; }

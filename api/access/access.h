@@ -120,6 +120,10 @@ static inline bool access_view_is_free(const struct access_view *self) {
 }
 
 // The checks below fail with UNAUTHENTICATED or PERMISSION_DENIED, and a message for the caller.
+// Those of a span also record it if an audited grant overlaps it, or else fail with UNAVAILABLE.
+
+#define ACCESS_UNRECORDED_TEXT \
+    "this request must be audited, but the node cannot write its audit log"
 
 // Needs `writer` on any part of the keyspace.
 NODISCARD enum status access_need_writer(const struct access_view *self, uint32_t keyspace,
@@ -130,11 +134,41 @@ NODISCARD enum status access_need_keyspace(const struct access_view *self, uint3
                                            struct err *err);
 NODISCARD enum status access_need(const struct access_view *self, const struct access_span *span,
                                   enum access_use use, struct err *err);
+// As access_need, for a span that the call has needed before. It is not recorded again.
+NODISCARD enum status access_need_still(const struct access_view *self,
+                                        const struct access_span *span, enum access_use use,
+                                        struct err *err);
 // Streams, before each message in or out: needs all that the call has needed so far.
 NODISCARD enum status access_need_again(struct rpc_call *call, struct err *err);
 // For a stream that reopens when another keyspace takes its name. Forgets the spans held so far,
 // and leaves it to the handler to end the stream when its keyspace is deleted.
 void access_follow_name(struct rpc_call *call);
+
+// Checks the spans of one request, so that several keys share a line of the audit log. The request
+// may proceed only after access_list_end has succeeded. The fields other than `view` are private.
+enum { ACCESS_LIST_KEYS_MAX = 15, ACCESS_LIST_KEY_SIZE = 17 };  // they fit in a value of the log
+struct access_list {
+    const struct access_view *view;
+    uint64_t grant;  // 0 = nothing is waiting to be recorded
+    uint32_t keyspace;
+    enum access_use use;
+    struct slice collection;
+    uint32_t key_count;
+    char keys[ACCESS_LIST_KEYS_MAX * ACCESS_LIST_KEY_SIZE];
+};
+
+void access_list_init(struct access_list *self, const struct access_view *view);
+NODISCARD enum status access_list_need(struct access_list *self, const struct access_span *span,
+                                       enum access_use use, struct err *err);
+// Needs a collection's span, which is recorded by its name. The name is borrowed until the end.
+NODISCARD enum status access_list_need_collection(struct access_list *self,
+                                                  const struct access_span *span, struct slice name,
+                                                  enum access_use use, struct err *err);
+// Returns whether the last collection is audited. Then pass each of its documents' keys below.
+bool access_list_wants_documents(const struct access_list *self);
+NODISCARD enum status access_list_add_document(struct access_list *self, struct slice key,
+                                               struct err *err);
+NODISCARD enum status access_list_end(struct access_list *self, struct err *err);
 
 // The functions below filter responses.
 
@@ -142,6 +176,9 @@ bool access_view_is_operator(const struct access_view *self);
 // Returns whether the caller sees the whole cluster: an operator does, and with auth=log any
 // caller.
 bool access_view_oversees(const struct access_view *self);
+// Returns whether the caller sees all keyspaces and topics, including deleted ones, and the state
+// of the cluster: whoever oversees it does, and so does a runner.
+bool access_view_sees_catalog(const struct access_view *self);
 bool access_view_shows(const struct access_view *self, uint32_t keyspace);
 // Returns whether the caller has this grant. Unlike access_need, it records and logs nothing.
 bool access_view_covers(const struct access_view *self, const struct access_span *span,
@@ -153,3 +190,5 @@ bool access_view_clip(const struct access_view *self, struct access_span *range)
 // keyspace, is unbounded.
 struct access_span access_span_of_key(struct slice key);
 struct access_span access_span_of_range(struct slice start, struct slice end);
+// Makes the span for ACCESS_CONSUME.
+struct access_span access_span_of_topic(uint32_t keyspace, struct slice topic);

@@ -39,6 +39,7 @@ struct access {
     _Atomic uint32_t checked[ACCESS_EXPIRY_SLOTS];  // see access_expiry.c
     // The loop's.
     uint64_t version;  // the sum of the versions that the table was compiled from
+    uint64_t jobs_digest;
     uint32_t keyspace_count;
     bool only_logs;
     uint64_t tick_ns;
@@ -55,6 +56,7 @@ struct access_pass {
     const struct access_fault *fault;     // of its identity at the start
     struct access_held *held;             // of a stream
     atomic_bool follows_name;             // see access_follow_name
+    uint64_t audit_mark;                  // of its rights at the start
     char *target;                         // of a call that changes something
     bool is_declarative;                  // see proto_request_is_declarative
     bool owes_role;                       // see access_owes_role
@@ -97,10 +99,25 @@ bool access__refuses(const struct access_view *view, const struct access_fault *
 enum status access__explain(const struct access_pass *pass, const struct access_fault *fault,
                             struct err *err);
 
+// access_record.c: records a call if the caller has an audited cluster-wide role. Returns NULL
+// unless that fails.
+const struct access_fault *access__record_call(const struct access_view *view,
+                                               struct slice request);
+// Returns whether a stream must be reopened, so that it is recorded under a grant that is new.
+bool access__escapes_audit(const struct access_view *view);
+
+// access_jobs.c: returns a value that changes when a job is added, replaced, moved or deleted.
+uint64_t access__jobs_digest(const struct catalog *catalog);
+// Makes a table of the source, and of what the catalog's jobs need.
+struct access_table *access__table_with_jobs(struct access_source source,
+                                             const struct catalog *catalog);
+// Returns whether the caller is a runner, and the jobs need this request.
+bool access__jobs_need(const struct access_view *view, struct slice request);
+
 // access.c: the texts of a call's lines in the audit.
 struct access_signature {
     struct audit_call call;
-    char user[TLS_WORD_SIZE + sizeof("node/")];
+    char user[CATALOG_GRANTEE_SIZE];
     char remote[TLS_WORD_SIZE];
 };
 void access__sign(const struct access_pass *pass, struct access_signature *out);

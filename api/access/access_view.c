@@ -17,10 +17,13 @@ static const struct access_fault NO_ADMIN =
 static const struct access_fault NO_KEYSPACE =
     DENIED("no_grant", "has no grant on this keyspace, or there is no such keyspace");
 static const struct access_fault NO_USE[ACCESS_USE_COUNT] = {
-    DENIED("needs_reader", "may not read"), DENIED("needs_writer", "may not write")};
+    DENIED("needs_reader", "may not read"), DENIED("needs_writer", "may not write"),
+    DENIED("needs_consumer", "may not consume"), DENIED("needs_admin", "may not retain")};
 static const struct access_fault WITHDRAWN =
     DENIED("grant_removed", "no longer has the grant required for this stream");
 static const struct access_fault DELETED = {STATUS_NOT_FOUND, .text = "the keyspace was deleted"};
+static const struct access_fault NOW_AUDITED = {
+    STATUS_UNAVAILABLE, .text = "the user's audited grants have changed; open the stream again"};
 
 void access_view_open(struct access_view *self, struct rpc_call *call) {
     struct access_pass *pass = rpc_call_pass(call);
@@ -42,10 +45,13 @@ void access_view_open(struct access_view *self, struct rpc_call *call) {
         return;
     }
     if (proof == ACCESS_TOKEN) { self->fault = access__token_fault(pass, self->table); }
-    if (self->fault == NULL) { self->rights = access_table_rights(self->table, pass->caller.name); }
+    if (self->fault == NULL) {
+        self->rights = access_table_rights_of(self->table, pass->caller.name, NULL, 0);
+    }
 }
 
 void access_view_close(struct access_view *self) {
+    access_rights_release(self->rights);
     access_table_unref(self->table);
     *self = (struct access_view){0};
 }
@@ -140,8 +146,8 @@ enum status access_need_writer(const struct access_view *self, uint32_t keyspace
     return access_need(self, &(struct access_span){.keyspace = keyspace}, ACCESS_WRITE, err);
 }
 
-enum status access_need(const struct access_view *self, const struct access_span *span,
-                        enum access_use use, struct err *err) {
+enum status access_need_still(const struct access_view *self, const struct access_span *span,
+                              enum access_use use, struct err *err) {
     if (access_view_is_free(self)) { return STATUS_OK; }
     const struct access_fault *fault = self->fault != NULL ? self->fault : &NO_USE[use];
     if (access_rights_cover(self->rights, span, use) || !access__refuses(self, fault, span)) {
@@ -153,6 +159,9 @@ enum status access_need(const struct access_view *self, const struct access_span
     const enum status st = access__explain(self->pass, fault, err);
     const char *name = keyspace_name(self, span->keyspace);
     if (st != STATUS_PERMISSION_DENIED || name == NULL) { return st; }
+    if (use == ACCESS_CONSUME) {
+        return err_set(err, st, "%s this topic of keyspace '%s'", err->message, name);
+    }
     const bool is_whole = span->start.size == 0 && span->end.size == 0;
     const char *range = is_whole ? "all keys" : "all of this range";
     return err_set(err, st, "%s %s of keyspace '%s'", err->message,
@@ -173,6 +182,7 @@ const struct access_fault *access__stream_fault(struct rpc_call *call) {
         fault = &DELETED;
     }
     if (fault != NULL && !access__refuses(&view, fault, NULL)) { fault = NULL; }
+    if (fault == NULL && access__escapes_audit(&view)) { fault = &NOW_AUDITED; }
     access_view_close(&view);
     return fault;
 }
@@ -195,8 +205,12 @@ bool access_view_oversees(const struct access_view *self) {
     return access_view_is_operator(self) || only_logs(self);
 }
 
+bool access_view_sees_catalog(const struct access_view *self) {
+    return access_view_oversees(self) || access_rights_is_runner(self->rights);
+}
+
 bool access_view_shows(const struct access_view *self, uint32_t keyspace) {
-    return access_view_oversees(self) || access_rights_reach(self->rights, keyspace);
+    return access_view_sees_catalog(self) || access_rights_reach(self->rights, keyspace);
 }
 
 bool access_view_covers(const struct access_view *self, const struct access_span *span,
@@ -224,4 +238,8 @@ struct access_span access_span_of_range(struct slice start, struct slice end) {
     struct access_span range = {keyspace_of(start), .start = shard_user_key(start)};
     if (end.size > 0 && keyspace_of(end) == range.keyspace) { range.end = shard_user_key(end); }
     return range;
+}
+
+struct access_span access_span_of_topic(uint32_t keyspace, struct slice topic) {
+    return (struct access_span){keyspace, topic, .is_key = true};
 }

@@ -10,7 +10,7 @@
 #include "dataplane/base/civil.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/loop/clock.h"
-#include "dataplane/obs/log.h"
+#include "dataplane/obs/log_output.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +20,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { WORD_SIZE = 80, FIELDS_MAX = 16, LINE_SIZE = 2 * AUDIT_TARGET_SIZE, FILE_MODE = 0640 };
+enum { WORD_SIZE = 256, FIELDS_MAX = 16, LINE_SIZE = 3 * AUDIT_TARGET_SIZE, FILE_MODE = 0640 };
 
 // The details are those of the latest refusal.
 struct kind {
@@ -55,7 +55,7 @@ struct line {
 };
 
 static void add_text(struct line *self, const char *name, const char *value) {
-    if (value[0] != '\0') { self->fields[self->count++] = LOG_STR(name, value); }
+    if (value != NULL && value[0] != '\0') { self->fields[self->count++] = LOG_STR(name, value); }
 }
 
 static void add_number(struct line *self, const char *name, uint64_t value) {
@@ -84,7 +84,7 @@ static size_t format_line(const char *event, const struct line *line, char out[L
             size +=
                 (size_t)snprintf(out + size, LINE_SIZE - size, " %s=%" PRIu64, it->key, it->u.u64);
         } else {
-            const char *quote = strchr(it->u.string, ' ') != NULL ? "\"" : "";
+            const char *quote = strpbrk(it->u.string, " =") != NULL ? "\"" : "";
             size += (size_t)snprintf(out + size, LINE_SIZE - size, " %s=%s%s%s", it->key, quote,
                                      it->u.string, quote);
         }
@@ -94,20 +94,18 @@ static size_t format_line(const char *event, const struct line *line, char out[L
     return size + 1;
 }
 
-static void write_line(struct audit *self, const char *event, const struct line *line) {
-    if (self->path == NULL) {
-        log_write(LOG_LEVEL_INFO, event, line->fields);
-        return;
-    }
+static bool write_line(struct audit *self, const char *event, const struct line *line) {
+    if (self->path == NULL) { return log_write_audit(event, line->fields); }
     char text[LINE_SIZE];
     // The newline in front ends a torn line.
     const size_t skipped = self->is_torn ? 0 : 1;
     const size_t size = format_line(event, line, text) - skipped;
     const ssize_t written = write(self->fd, text + skipped, size);
     if (written > 0) { self->is_torn = (size_t)written < size; }
-    if (written == (ssize_t)size) { return; }
+    if (written == (ssize_t)size) { return true; }
     LOG_ERROR("access.audit_lost", LOG_U64("line", self->number), LOG_STR("file", self->path),
               LOG_STR("reason", written < 0 ? strerror(errno) : "partial write"));
+    return false;
 }
 
 void audit_change(struct audit *self, const struct audit_call *call, const char *target,
@@ -117,8 +115,23 @@ void audit_change(struct audit *self, const struct audit_call *call, const char 
     begin_line(self, &line, call);
     add_text(&line, "target", target);
     add_text(&line, "result", status_name(result));
-    write_line(self, "audit.admin", &line);
+    (void)write_line(self, "audit.admin", &line);
     (void)pthread_mutex_unlock(&self->mu);
+}
+
+bool audit_access(struct audit *self, const struct audit_access *access) {
+    struct line line;
+    (void)pthread_mutex_lock(&self->mu);
+    begin_line(self, &line, &access->call);
+    add_number(&line, "grant", access->grant);
+    add_text(&line, "keyspace", access->keyspace);
+    add_text(&line, "use", access->use);
+    add_text(&line, access->name_field, access->name);
+    add_text(&line, "keys", access->keys);
+    add_text(&line, "range", access->range);
+    const bool is_written = write_line(self, "audit.access", &line);
+    (void)pthread_mutex_unlock(&self->mu);
+    return is_written;
 }
 
 // --- Refusals ---
@@ -132,7 +145,7 @@ static void write_kind(struct audit *self, struct kind *kind) {
     add_text(&line, "reason", kind->reason);
     add_text(&line, "passed", kind->passed ? "true" : "");
     add_number(&line, "count", kind->count);
-    write_line(self, "audit.refused", &line);
+    (void)write_line(self, "audit.refused", &line);
     kind->count = 0;
 }
 
@@ -238,7 +251,7 @@ void audit_destroy(struct audit *self) {
         struct line line = {0};
         add_text(&line, "boot", self->boot);
         add_number(&line, "n", ++self->number);
-        write_line(self, "audit.closed", &line);
+        (void)write_line(self, "audit.closed", &line);
     }
     if (self->fd >= 0) { (void)close(self->fd); }
     (void)pthread_mutex_destroy(&self->mu);

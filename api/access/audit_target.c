@@ -186,3 +186,10 @@ void audit_target(const ProtobufCMessage *request, char out[AUDIT_TARGET_SIZE]) 
     put_message(&text, request);
     if (text.is_cut) { memcpy(out + text.size, CUT, sizeof(CUT)); }
 }
+
+void audit_name(struct slice name, char out[AUDIT_TARGET_SIZE]) {
+    struct text text = {.data = out};
+    out[0] = '\0';
+    put_escaped(&text, name);
+    if (text.is_cut) { memcpy(out + text.size, CUT, sizeof(CUT)); }
+}

@@ -168,6 +168,22 @@ bool admin__oversees(struct admin_call *call) {
     return oversees;
 }
 
+bool admin__sees_catalog(struct admin_call *call) {
+    struct access_view view;
+    access_view_open(&view, call->call);
+    const bool sees = access_view_sees_catalog(&view);
+    access_view_close(&view);
+    return sees;
+}
+
+bool admin__consumes(struct admin_call *call, struct access_span topic) {
+    struct access_view view;
+    access_view_open(&view, call->call);
+    const bool consumes = access_rights_cover(view.rights, &topic, ACCESS_CONSUME);
+    access_view_close(&view);
+    return consumes;
+}
+
 bool admin__shows(struct admin_call *call, uint32_t keyspace) {
     struct access_view view;
     access_view_open(&view, call->call);

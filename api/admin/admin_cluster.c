@@ -216,7 +216,7 @@ static void reply_status(struct admin_call *call) {
         // After a join or a restart, the catalog may lag behind the version in the node's identity.
         response.cluster_version =
             (uint32_t)max_u64(catalog_cluster_version(catalog), node_core_cluster_version(core));
-        if (admin__oversees(call)) { fill_state(call, &response); }
+        if (admin__sees_catalog(call)) { fill_state(call, &response); }
         fill_verdict(call, &response);
         response.hlc = hlc_peek(node_core_hlc(core), node_core_wall_us(core)).v;
         response.served_by = node_self(call->admin->node)->id.v;

@@ -19,10 +19,16 @@ static Lightcone__V1__Grant *grant_of(struct admin_call *call, const struct cata
         if (shard_is_strict(keyspace->id)) { out->keyspace_id = keyspace->id; }
         out->keyspace = admin__base_name(call, keyspace);
         out->keyspace_deleted = catalog_keyspace_is_deleted(keyspace);
-    } else if (grant->keyspace == CATALOG_ALL_KEYSPACES && grant->role <= CATALOG_ROLE_WRITER) {
+    } else if (grant->keyspace == CATALOG_ALL_KEYSPACES && catalog_role_has_keyspace(grant->role)) {
         out->keyspace = admin__text(call, "*");
     }
-    out->prefix = admin__bytes(call, slice_make(grant->prefix, grant->prefix_size));
+    if (grant->role == CATALOG_ROLE_CONSUMER) {
+        out->topic =
+            memcpy(admin__alloc(call, grant->prefix_size + 1), grant->prefix, grant->prefix_size);
+    } else {
+        out->prefix = admin__bytes(call, catalog_grant_prefix(grant));
+    }
+    out->audit = grant->audit;
     out->by = admin__text(call, grant->by);
     out->at = grant->at.v;
     return out;
@@ -52,16 +58,63 @@ void admin__grant_list(struct admin_call *call) {
 
 // --- GrantAdd ---
 
-// Takes role, keyspace and prefix.
+static enum status take_grantee(const char *name, struct catalog_grant *out, struct err *err) {
+    if (strchr(name, ':') == NULL) { return admin__access_user(name, out->user, err); }
+    if (strlen(name) >= sizeof(out->user)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "user: too long (%zu bytes; at most %d allowed)", strlen(name),
+                       CATALOG_GRANTEE_SIZE - 1);
+    }
+    memcpy(out->user, name, strlen(name) + 1);
+    return STATUS_OK;
+}
+
+static enum status check_version(struct admin_call *call, const struct catalog_grant *grant,
+                                 struct err *err) {
+    const char *novelty = catalog_grant_novelty(grant);
+    if (novelty == NULL ||
+        catalog_cluster_version(node_core_catalog(admin__core(call))) >= CLUSTER_VERSION_14) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "%s requires cluster version %d: run `lightcone cluster upgrade`", novelty,
+                   CLUSTER_VERSION_14);
+}
+
+// The catalog keeps a consumer's topic in place of the prefix.
+static enum status take_prefix(const Lightcone__V1__GrantAddRequest *request,
+                               struct catalog_grant *out, struct err *err) {
+    const bool is_consumer = out->role == CATALOG_ROLE_CONSUMER;
+    if (!is_consumer && request->topic[0] != '\0') {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "topic: applies only to the consumer role");
+    }
+    if (is_consumer && request->prefix.len > 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "prefix: a consumer receives its topic's messages for all keys");
+    }
+    const struct slice prefix = is_consumer ? slice_from_string(request->topic)
+                                            : slice_make(request->prefix.data, request->prefix.len);
+    if (prefix.size > CATALOG_PREFIX_SIZE_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%s: too long (%zu bytes; at most %d allowed)",
+                       is_consumer ? "topic" : "prefix", prefix.size,
+                       is_consumer ? (int)CATALOG_KEYSPACE_NAME_SIZE_MAX
+                                   : (int)CATALOG_PREFIX_SIZE_MAX);
+    }
+    out->prefix_size = (uint32_t)prefix.size;
+    if (prefix.size > 0) { memcpy(out->prefix, prefix.data, prefix.size); }
+    return STATUS_OK;
+}
+
+// Takes role, keyspace, and prefix or topic.
 static enum status take_scope(struct admin_call *call, struct catalog_grant *out, struct err *err) {
     const Lightcone__V1__GrantAddRequest *request = (const void *)call->request;
     const int role = (int)request->role;
     if (role < CATALOG_ROLE_READER || role >= CATALOG_ROLE_COUNT) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "role: must be reader, writer, operator or admin");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "role: must be " CATALOG_ROLE_NAMES);
     }
     out->role = (enum catalog_role)role;
-    if (out->role >= CATALOG_ROLE_OPERATOR) {
+    if (take_prefix(request, out, err) != STATUS_OK) { return err->status; }
+    if (!catalog_role_has_keyspace(out->role)) {
         if (request->keyspace[0] == '\0' && request->prefix.len == 0) { return STATUS_OK; }
         return err_set(
             err, STATUS_INVALID_ARGUMENT,
@@ -73,13 +126,6 @@ static enum status take_scope(struct admin_call *call, struct catalog_grant *out
                        "keyspace: required for the %s role; use '*' for all keyspaces",
                        catalog_role_name(out->role));
     }
-    if (request->prefix.len > CATALOG_PREFIX_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "prefix: too long (%zu bytes; at most %d allowed)", request->prefix.len,
-                       CATALOG_PREFIX_SIZE_MAX);
-    }
-    out->prefix_size = (uint32_t)request->prefix.len;
-    if (out->prefix_size > 0) { memcpy(out->prefix, request->prefix.data, out->prefix_size); }
     if (strcmp(request->keyspace, "*") == 0) { return STATUS_OK; }
     const struct catalog_keyspace *keyspace = catalog_keyspace_or_home(
         node_core_catalog(admin__core(call)), slice_from_string(request->keyspace));
@@ -109,8 +155,10 @@ void admin__grant_add(struct admin_call *call) {
     struct catalog_grant *grant = &admin__access_begin(call, CATALOG_GRANT_ADD)->command.grant;
     struct err err;
     grant->at = hlc_from_wall(node_core_wall_us(admin__core(call)));
-    enum status st = admin__access_user(request->user, grant->user, &err);
+    grant->audit = request->audit;
+    enum status st = take_grantee(request->user, grant, &err);
     if (st == STATUS_OK) { st = take_scope(call, grant, &err); }
+    if (st == STATUS_OK) { st = check_version(call, grant, &err); }
     if (st == STATUS_OK) { st = admin__access_by(call, request->by, grant->by, &err); }
     admin__access_change(call, st, &err, reply_added);
 }
@@ -132,6 +180,7 @@ void admin__grant_remove(struct admin_call *call) {
     struct catalog_grant *grant = &admin__access_begin(call, CATALOG_GRANT_REMOVE)->command.grant;
     struct err err;
     grant->id = request->id;
-    const enum status st = admin__access_user(request->user, grant->user, &err);
+    enum status st = take_grantee(request->user, grant, &err);
+    if (st == STATUS_OK) { st = check_version(call, grant, &err); }
     admin__access_change(call, st, &err, reply_removed);
 }

@@ -33,7 +33,7 @@ static void fill(struct admin_call *call, const struct access_view *view, uint64
         if (shard != NULL) { out->shards[out->n_shards++] = shard; }
     }
     out->nodes = admin__alloc(call, catalog_node_count(catalog) * sizeof(Lightcone__V1__Node *));
-    const bool routes = out->n_shards > 0 || access_view_oversees(view);
+    const bool routes = out->n_shards > 0 || access_view_sees_catalog(view);
     for (uint32_t i = 0; routes && i < catalog_node_count(catalog); i++) {
         const struct catalog_node *node = catalog_node_at(catalog, i);
         if (node->version > since) { out->nodes[out->n_nodes++] = admin__node(call, node); }

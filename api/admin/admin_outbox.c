@@ -114,6 +114,9 @@ static bool take_range(struct admin_call *call, uint32_t keyspace, struct show *
         !admin__full_key(call, keyspace, request->end, "end", &self->next.end)) {
         return false;
     }
+    const struct access_span topic =
+        access_span_of_topic(keyspace, slice_from_string(request->topic));
+    if (admin__consumes(call, topic)) { return admin__permit(call, topic, ACCESS_CONSUME); }
     // Judges the range that is read, which begins where `resume` says.
     return admin__permit(call, access_span_of_range(self->next.from.key, self->next.end),
                          ACCESS_READ);

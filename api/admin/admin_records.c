@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // RecordExport and RecordImport: each is one request to the leader of one shard.
-#include "api/admin/admin_internal.h"
+#include "api/admin/admin_access.h"
 #include "txn/command/command_records.h"
 
 static ProtobufCBinaryData binary(struct slice bytes) {
@@ -55,6 +55,9 @@ void admin__record_export(struct admin_call *call) {
     if (catalog_keyspace_by_id(node_core_catalog(admin__core(call)), request->keyspace_id) ==
         NULL) {
         admin__not_found(call, "keyspace", "keyspace", "");
+        return;
+    }
+    if (!admin__permit(call, (struct access_span){.keyspace = request->keyspace_id}, ACCESS_READ)) {
         return;
     }
     if (request->at == 0 || request->at == HLC_MAX.v || request->at < request->after) {

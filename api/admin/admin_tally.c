@@ -88,7 +88,12 @@ void admin__outbox_tally(struct admin_call *call) {
         admin__keyspace_granted(call, request->keyspace, request->keyspace_id);
     if (keyspace == NULL) { return; }
     const struct access_span all = {.keyspace = keyspace->id};
-    if (!admin__is_operator(call) && !admin__permit(call, all, ACCESS_READ)) { return; }
+    const struct access_span topic =
+        access_span_of_topic(keyspace->id, slice_from_string(request->topic));
+    if (!admin__is_operator(call) && !admin__consumes(call, topic) &&
+        !admin__permit(call, all, ACCESS_READ)) {
+        return;
+    }
     call->keyspace_id = keyspace->id;
     if (request->topic[0] != '\0') {
         call->topic_id = admin__topic_of(call, keyspace, request->topic);

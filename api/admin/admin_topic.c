@@ -106,7 +106,8 @@ void admin__topic_list(struct admin_call *call) {
     const bool all = request->keyspace[0] == '\0' && id == 0;
     struct shard_homes named = catalog_homes_named(catalog, slice_from_string(request->keyspace));
     if (id != 0) {
-        const bool may_see = admin__oversees(call) && catalog_keyspace_by_id(catalog, id) != NULL;
+        const bool may_see =
+            admin__sees_catalog(call) && catalog_keyspace_by_id(catalog, id) != NULL;
         if (!may_see && admin__keyspace_granted(call, "", id) == NULL) { return; }
         named = (struct shard_homes){1, .keyspaces = {id}};
     } else if (!all) {

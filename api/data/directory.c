@@ -172,6 +172,12 @@ uint32_t directory_find_topic(const struct directory *self, uint32_t keyspace, s
     return topics == NULL ? 0 : directory_find(topics, name);
 }
 
+struct slice directory_topic_name(const struct directory *self, uint32_t keyspace, uint32_t topic) {
+    const uint32_t *id = directory_id(self, keyspace);
+    const struct directory *topics = id == NULL ? NULL : self->topics[id - self->ids];
+    return topics == NULL ? SLICE_EMPTY : directory_name(topics, topic);
+}
+
 void directory_set_placeholder(struct directory *self, uint32_t id) {
     self->placeholder = id;
 }

@@ -46,6 +46,8 @@ void directory_set_provenance(struct directory *self, uint32_t keyspace);
 bool directory_has_provenance(const struct directory *self, uint32_t keyspace);
 // 0 = no such topic.
 uint32_t directory_find_topic(const struct directory *self, uint32_t keyspace, struct slice name);
+// Empty = no such topic.
+struct slice directory_topic_name(const struct directory *self, uint32_t keyspace, uint32_t topic);
 // Gives a directory of topics the id that stands for deleted ones, before it is shared.
 void directory_set_placeholder(struct directory *self, uint32_t id);
 // 0 = the keyspace has never deleted a topic.

@@ -9,6 +9,7 @@
 #include "txn/collection/collection_key.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -83,7 +84,8 @@ enum status data__doc_root(struct doc_decoder *self, struct slice name, enum acc
     }
     *out_root = data__doc_keep(self->doc, slice_make(key->data, key->size - 1));
     const struct access_span span = access_span_of_range(*out_root, buf_slice(key));
-    self->refusal->status = access_need(&self->scratch->access, &span, use, &self->refusal->err);
+    self->refusal->status =
+        access_list_need_collection(&self->access, &span, name, use, &self->refusal->err);
     if (self->refusal->status == STATUS_OK) { return STATUS_OK; }
     return data__refuse_within(self->refusal, "collection");
 }
@@ -131,6 +133,21 @@ enum status data__doc_key(struct doc_decoder *self, struct slice root, struct sl
     if (out_key != NULL) { *out_key = data__doc_keep(self->doc, buf_slice(stored)); }
     if (out_primary != NULL) { *out_primary = data__doc_keep(self->doc, primary); }
     return STATUS_OK;
+}
+
+// An integer is recorded as its decimal text, so that it can be looked up like a text key.
+enum status data__doc_audit_key(struct doc_decoder *self, struct slice message) {
+    struct collection_doc_key key = {0};
+    if (!access_list_wants_documents(&self->access) || !get_key(message, &key)) {
+        return STATUS_OK;
+    }
+    char digits[sizeof("-9223372036854775808")];
+    if (key.form == COLLECTION_FORM_INTEGER) {
+        (void)snprintf(digits, sizeof(digits), "%" PRId64, key.integer);
+        key.bytes = slice_from_string(digits);
+    }
+    self->refusal->status = access_list_add_document(&self->access, key.bytes, &self->refusal->err);
+    return self->refusal->status;
 }
 
 enum status data__doc_value(struct slice *json, struct data_refusal *refusal) {
@@ -217,6 +234,7 @@ static enum status decode_get(struct doc_decoder *self, struct slice request) {
                           &primaries[get->count]) != STATUS_OK) {
             return data__refuse_within(self->refusal, "keys[%u]", get->count);
         }
+        if (data__doc_audit_key(self, field.bytes) != STATUS_OK) { return self->refusal->status; }
         get->count++;
     }
     return STATUS_OK;
@@ -421,8 +439,10 @@ enum status data__doc_decode(struct data_scratch *scratch, struct data_doc_origi
         return data__refuse(refusal, STATUS_RESOURCE_EXHAUSTED, NULL, 0, "out of memory");
     }
     doc->call.kind = origin.kind;
-    const enum status st =
-        decode(&(struct doc_decoder){scratch, doc, origin, .refusal = refusal}, request);
+    struct doc_decoder decoder = {scratch, doc, origin, .refusal = refusal};
+    access_list_init(&decoder.access, &scratch->access);
+    enum status st = decode(&decoder, request);
+    if (st == STATUS_OK) { st = refusal->status = access_list_end(&decoder.access, &refusal->err); }
     if (st == STATUS_OK) {
         *out = doc;
     } else {

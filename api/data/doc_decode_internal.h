@@ -14,6 +14,7 @@ struct doc_decoder {
     struct data_doc_origin origin;
     struct data_refusal *refusal;
     uint32_t keyspace;
+    struct access_list access;
 };
 
 // Refuses a field with INVALID_ARGUMENT.
@@ -32,6 +33,8 @@ NODISCARD enum status data__doc_root(struct doc_decoder *self, struct slice name
 NODISCARD enum status data__doc_key(struct doc_decoder *self, struct slice root,
                                     struct slice message, struct slice *out_key,
                                     struct slice *out_primary);
+// Adds a valid DocKey of the last collection to the audit log, if that collection is audited.
+NODISCARD enum status data__doc_audit_key(struct doc_decoder *self, struct slice message);
 // Validates JSON text, and trims the blanks around it.
 NODISCARD enum status data__doc_value(struct slice *json, struct data_refusal *refusal);
 enum status data__doc_rejected(struct data_refusal *refusal, const char *field,

@@ -166,6 +166,7 @@ static enum status decode_write(struct doc_decoder *self, struct slice message,
         data__doc_key(self, last->root, fields.key, &out->key, NULL) != STATUS_OK) {
         st = data__refuse_within(self->refusal, "key");
     }
+    if (st == STATUS_OK) { st = data__doc_audit_key(self, fields.key); }
     if (st == STATUS_OK) { st = take_expiry(self, out); }
     if (st == STATUS_OK && out->action == COLLECTION_UPDATE) { st = decode_update(self, out); }
     if (st == STATUS_OK && fields.has_conditions) {

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Compares the full keys of a decoded request with the caller's grants. A condition and a read span
 // tell something about their keys, so they need a reader; every mutation needs a writer. A
-// writer is also a reader, so it may see the value that an increment returns.
+// writer is also a reader, so it may see the value that an increment returns. A topic's consumer
+// may also acknowledge its messages in a commit.
 #include "api/data/data_internal.h"
 #include "txn/collection/collection_key.h"
+#include "txn/command/command_reach.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,6 +13,12 @@
 static enum status need(struct data_scratch *scratch, struct access_span span, enum access_use use,
                         struct data_refusal *refusal) {
     refusal->status = access_need(&scratch->access, &span, use, &refusal->err);
+    return refusal->status;
+}
+
+static enum status need_item(struct access_list *list, struct access_span span, enum access_use use,
+                             struct data_refusal *refusal) {
+    refusal->status = access_list_need(list, &span, use, &refusal->err);
     return refusal->status;
 }
 
@@ -28,12 +36,14 @@ enum status data__permit_key(struct data_scratch *scratch, struct slice key, enu
 enum status data__permit_keys(struct data_scratch *scratch, uint32_t count, enum access_use use,
                               struct data_refusal *refusal) {
     if (access_view_is_free(&scratch->access)) { return STATUS_OK; }
+    struct access_list list;
+    access_list_init(&list, &scratch->access);
     for (uint32_t i = 0; i < count; i++) {
-        if (need(scratch, access_span_of_key(scratch->keys[i]), use, refusal) != STATUS_OK) {
+        if (need_item(&list, access_span_of_key(scratch->keys[i]), use, refusal) != STATUS_OK) {
             return name_field(refusal, "keys", i);
         }
     }
-    return STATUS_OK;
+    return refusal->status = access_list_end(&list, &refusal->err);
 }
 
 enum status data__permit_scan(struct data_scratch *scratch, const struct command_scan *scan,
@@ -42,21 +52,36 @@ enum status data__permit_scan(struct data_scratch *scratch, const struct command
     return need(scratch, access_span_of_range(scan->start, scan->end), ACCESS_READ, refusal);
 }
 
+static enum status need_mutation(const struct data_scratch *scratch, struct access_list *list,
+                                 const struct command_mutation *mutation,
+                                 struct data_refusal *refusal) {
+    const struct access_span span = mutation->kind == COMMAND_DELETE_RANGE
+                                        ? access_span_of_range(mutation->key, mutation->value)
+                                        : access_span_of_key(mutation->key);
+    if (mutation->kind == COMMAND_CONSUME && !access_view_covers(list->view, &span, ACCESS_WRITE)) {
+        const struct access_span topic = access_span_of_topic(
+            span.keyspace,
+            directory_topic_name(scratch->directory, span.keyspace, command_topic_of(mutation)));
+        if (access_view_covers(list->view, &topic, ACCESS_CONSUME)) {
+            return need_item(list, topic, ACCESS_CONSUME, refusal);
+        }
+    }
+    return need_item(list, span, ACCESS_WRITE, refusal);
+}
+
 enum status data__permit_commit(struct data_scratch *scratch, const struct command_commit *commit,
                                 struct data_refusal *refusal) {
     if (access_view_is_free(&scratch->access)) { return STATUS_OK; }
+    struct access_list list;
+    access_list_init(&list, &scratch->access);
     for (uint32_t i = 0; i < commit->mutation_count; i++) {
-        const struct command_mutation *it = &commit->mutations[i];
-        const struct access_span span = it->kind == COMMAND_DELETE_RANGE
-                                            ? access_span_of_range(it->key, it->value)
-                                            : access_span_of_key(it->key);
-        if (need(scratch, span, ACCESS_WRITE, refusal) != STATUS_OK) {
+        if (need_mutation(scratch, &list, &commit->mutations[i], refusal) != STATUS_OK) {
             return name_field(refusal, "mutations", i);
         }
     }
     for (uint32_t i = 0; i < commit->condition_count; i++) {
         const struct access_span span = access_span_of_key(commit->conditions[i].key);
-        if (need(scratch, span, ACCESS_READ, refusal) != STATUS_OK) {
+        if (need_item(&list, span, ACCESS_READ, refusal) != STATUS_OK) {
             return name_field(refusal, "conditions", i);
         }
     }
@@ -64,11 +89,11 @@ enum status data__permit_commit(struct data_scratch *scratch, const struct comma
         const struct command_span *it = &commit->reads[i];
         const struct access_span span = it->end.size > 0 ? access_span_of_range(it->start, it->end)
                                                          : access_span_of_key(it->start);
-        if (need(scratch, span, ACCESS_READ, refusal) != STATUS_OK) {
+        if (need_item(&list, span, ACCESS_READ, refusal) != STATUS_OK) {
             return name_field(refusal, "reads", i);
         }
     }
-    return STATUS_OK;
+    return refusal->status = access_list_end(&list, &refusal->err);
 }
 
 static bool may_read_collection(struct rpc_call *call, struct slice key) {

@@ -97,13 +97,25 @@ static bool permits(void *ctx, enum etcd_access access, struct slice start, stru
         end.size == 0 ? access_span_of_key(start) : access_span_of_range(start, end);
     struct access_view view;
     struct err err;
-    const enum access_use use = access == ETCD_READ ? ACCESS_READ : ACCESS_WRITE;
+    const enum access_use use =
+        access == ETCD_READ || access == ETCD_READ_AGAIN ? ACCESS_READ : ACCESS_WRITE;
+    enum status st = STATUS_OK;
     access_view_open(&view, ctx);
-    const bool is_granted = access == ETCD_WRITE_OPTIONAL
-                                ? access_view_covers(&view, &span, use)
-                                : access_need(&view, &span, use, &err) == STATUS_OK;
+    if (access == ETCD_WRITE_OPTIONAL) {
+        st = access_view_covers(&view, &span, use) ? STATUS_OK : STATUS_PERMISSION_DENIED;
+    } else if (access == ETCD_READ_AGAIN) {
+        st = access_need_still(&view, &span, use, &err);
+    } else {
+        st = access_need(&view, &span, use, &err);
+    }
     access_view_close(&view);
-    return is_granted;
+    // The client must try another node, instead of hearing that it lacks a permission.
+    struct etcd_job *self = rpc_call_state(ctx);
+    if (st == STATUS_UNAVAILABLE && self->is_running) {
+        etcd__job_abort(self,
+                        (struct rpc_error){st, .message = SLICE_LITERAL(ACCESS_UNRECORDED_TEXT)});
+    }
+    return st == STATUS_OK;
 }
 
 void etcd__job_abort(struct etcd_job *self, struct rpc_error failure) {

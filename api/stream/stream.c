@@ -104,7 +104,7 @@ static bool may_read_deleted(struct stream *self) {
     if (!self->allows_deleted) { return false; }
     struct access_view view;
     access_view_open(&view, rpc_call_of(self));
-    const bool may = access_view_oversees(&view);
+    const bool may = access_view_sees_catalog(&view);
     access_view_close(&view);
     return may;
 }

@@ -68,9 +68,9 @@ static enum status subscribe(struct subscriber *self, struct slice request, stru
                        HEARTBEAT_MS_MIN);
     }
     enum status st = stream__keyspace(&self->stream, name, config->keyspace, &keyspace, err);
-    // A consumer gets the effects of any key, and its answers remove them.
     if (st == STATUS_OK) {
-        st = stream__permit(&self->stream, SLICE_EMPTY, SLICE_EMPTY, ACCESS_WRITE, err);
+        st = stream__permit_span(&self->stream, access_span_of_topic(keyspace->id, topic),
+                                 ACCESS_CONSUME, err);
     }
     if (st != STATUS_OK) { return st; }
     *config = (struct subscription_config){keyspace->id,

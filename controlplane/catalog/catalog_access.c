@@ -5,6 +5,7 @@
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/utf8.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,8 @@
 enum { REVOCATIONS_MARKER = 0 };
 // Precedes the number of lapsed grants, in the place of the number of grants.
 enum { LAPSED_MARKER = 1 << 20 };
+// Is added to the role of an audited grant.
+enum { AUDIT_FLAG = 0x80 };
 _Static_assert((int)LAPSED_MARKER > (int)CATALOG_GRANTS_MAX, "the marker is not a valid count");
 
 // --- Lookups ---
@@ -69,9 +72,34 @@ const struct catalog_token *catalog_token(const struct catalog *self, uint64_t i
 }
 
 const char *catalog_role_name(enum catalog_role role) {
-    static const char *const names[] = {"reader", "writer", "operator", "admin"};
+    static const char *const names[] = {"reader", "writer",   "operator",
+                                        "admin",  "consumer", "runner"};
     ASSERT(role >= CATALOG_ROLE_READER && role < CATALOG_ROLE_COUNT);
     return names[role - CATALOG_ROLE_READER];
+}
+
+bool catalog_role_has_keyspace(enum catalog_role role) {
+    return role == CATALOG_ROLE_READER || role == CATALOG_ROLE_WRITER ||
+           role == CATALOG_ROLE_CONSUMER;
+}
+
+bool catalog_grantee_is_valid(struct slice name) {
+    const uint8_t *colon = name.size > 0 ? memchr(name.data, ':', name.size) : NULL;
+    if (colon == NULL) { return tls_word_is_valid(name); }
+    const size_t qualifier_size = (size_t)(colon - name.data);
+    for (size_t i = qualifier_size; i < name.size; i++) {
+        const uint8_t c = name.data[i];
+        if (c < ' ' || c == 0x7f || c == '"' || c == '\\') { return false; }
+    }
+    return name.size < CATALOG_GRANTEE_SIZE && qualifier_size + 1 < name.size &&
+           tls_word_is_valid(slice_make(name.data, qualifier_size)) && utf8_is_valid(name);
+}
+
+const char *catalog_grant_novelty(const struct catalog_grant *grant) {
+    if (grant->role == CATALOG_ROLE_CONSUMER) { return "the consumer role"; }
+    if (grant->role == CATALOG_ROLE_RUNNER) { return "the runner role"; }
+    if (grant->audit) { return "auditing a grant"; }
+    return strchr(grant->user, ':') != NULL ? "a name with a colon" : NULL;
 }
 
 // --- Bytes ---
@@ -81,7 +109,7 @@ void catalog__grant_encode(struct codec_writer *w, const struct catalog_grant *s
     codec_put_varint(w, self->id);
     codec_put_varint(w, self->version);
     catalog__put_text(w, self->user, sizeof(self->user));
-    codec_put_u8(w, (uint8_t)self->role);
+    codec_put_u8(w, (uint8_t)(self->role | (self->audit ? AUDIT_FLAG : 0)));
     codec_put_u32(w, self->keyspace);
     codec_put_slice(w, catalog_grant_prefix(self));
     catalog__put_text(w, self->by, sizeof(self->by));
@@ -92,7 +120,9 @@ void catalog__grant_decode(struct codec_reader *r, struct catalog_grant *out) {
     *out = (struct catalog_grant){.id = codec_get_varint(r)};
     out->version = codec_get_varint(r);
     catalog__get_text(r, out->user, sizeof(out->user));
-    out->role = (enum catalog_role)codec_get_u8(r);
+    const uint8_t role = codec_get_u8(r);
+    out->role = (enum catalog_role)(role & ~AUDIT_FLAG);
+    out->audit = (role & AUDIT_FLAG) != 0;
     out->keyspace = codec_get_u32(r);
     const struct slice prefix = codec_get_slice(r, CATALOG_PREFIX_SIZE_MAX);
     out->prefix_size = (uint32_t)prefix.size;

@@ -12,7 +12,8 @@
 enum {
     CATALOG_GRANTS_MAX = 1024,
     CATALOG_TOKENS_MAX = 1024,
-    CATALOG_USER_SIZE = 64,  // of the array: 1 to 63 letters, digits and ._-@
+    CATALOG_USER_SIZE = 64,      // of the array: 1 to 63 letters, digits and ._-@
+    CATALOG_GRANTEE_SIZE = 256,  // of the array; see catalog_grantee_is_valid
     CATALOG_PREFIX_SIZE_MAX = 256,
     CATALOG_SHA256_SIZE = 32,
     CATALOG_SECRET_DIGITS = 64,
@@ -28,19 +29,22 @@ enum catalog_role {
     CATALOG_ROLE_WRITER,
     CATALOG_ROLE_OPERATOR,  // of the whole cluster, as is the next: no keyspace, no prefix
     CATALOG_ROLE_ADMIN,
+    CATALOG_ROLE_CONSUMER,  // its `prefix` is the name of a topic
+    CATALOG_ROLE_RUNNER,    // of the whole cluster
     CATALOG_ROLE_COUNT
 };
 
 struct catalog_grant {
     uint64_t id;
     uint64_t version;  // of its last change
-    char user[CATALOG_USER_SIZE];
+    char user[CATALOG_GRANTEE_SIZE];
     enum catalog_role role;
     uint32_t keyspace;                        // an id, or CATALOG_ALL_KEYSPACES
     uint32_t prefix_size;                     // 0 = all keys
     uint8_t prefix[CATALOG_PREFIX_SIZE_MAX];  // of user keys
     char by[CATALOG_BY_SIZE];
     struct hlc_ts at;
+    bool audit;  // does not distinguish two grants
 };
 
 // A token reads lc_<id in decimal>_<secret>. The secret is 64 hexadecimal digits in lower case.
@@ -71,7 +75,16 @@ const struct catalog_token *catalog_token_at(const struct catalog *self, uint32_
 const struct catalog_grant *catalog_grant(const struct catalog *self, uint64_t id);
 const struct catalog_token *catalog_token(const struct catalog *self, uint64_t id);
 
+#define CATALOG_ROLE_NAMES "reader, writer, consumer, runner, operator or admin"
 const char *catalog_role_name(enum catalog_role role);
+// Returns false for a role that applies to the whole cluster.
+bool catalog_role_has_keyspace(enum catalog_role role);
+
+// A grantee is a user name, or a qualified name: a user name, a colon, and UTF-8 text without
+// control characters, double quotes or backslashes.
+bool catalog_grantee_is_valid(struct slice name);
+// Returns what this grant has that requires cluster version 14, or NULL.
+const char *catalog_grant_novelty(const struct catalog_grant *grant);
 
 static inline struct slice catalog_grant_prefix(const struct catalog_grant *grant) {
     return slice_make(grant->prefix, grant->prefix_size);

@@ -185,33 +185,49 @@ enum status catalog__user_check(const char *user, struct err *err) {
         "user: root is identified as an admin by its certificate and cannot have grants or tokens");
 }
 
+static enum status check_grantee(const char *user, struct err *err) {
+    const struct slice name = slice_make(user, strnlen(user, CATALOG_GRANTEE_SIZE));
+    if (memchr(name.data, ':', name.size) == NULL) { return catalog__user_check(user, err); }
+    if (catalog_grantee_is_valid(name)) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "user: expected letters, digits and ._-@ before the colon, and then UTF-8 text "
+                   "without control characters, double quotes or backslashes");
+}
+
 enum status catalog__grant_check(const struct catalog_grant *self, struct err *err) {
     if (self->role < CATALOG_ROLE_READER || self->role >= CATALOG_ROLE_COUNT) {
-        return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "role: must be reader, writer, operator or admin");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "role: must be " CATALOG_ROLE_NAMES);
     }
-    if (self->role >= CATALOG_ROLE_OPERATOR &&
+    if (!catalog_role_has_keyspace(self->role) &&
         (self->keyspace != CATALOG_ALL_KEYSPACES || self->prefix_size > 0)) {
         return err_set(
             err, STATUS_INVALID_ARGUMENT,
             "role: %s applies to the whole cluster and cannot be limited to a keyspace or prefix",
             catalog_role_name(self->role));
     }
-    return catalog__user_check(self->user, err);
+    if (self->role == CATALOG_ROLE_CONSUMER &&
+        catalog__check_name(catalog_grant_prefix(self), NULL) != STATUS_OK) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "topic: the consumer role requires a name of 1 to %d characters (a-z, 0-9, "
+                       "_ and -)",
+                       CATALOG_KEYSPACE_NAME_SIZE_MAX);
+    }
+    return check_grantee(self->user, err);
 }
 
 enum status catalog_access_change_check(const struct catalog_access_change *self, struct err *err) {
     if (is_of_revocations(self->step) || self->step == CATALOG_TOKEN_REVOKE) { return STATUS_OK; }
     if (self->step == CATALOG_GRANT_ADD) { return catalog__grant_check(&self->grant, err); }
-    return catalog__user_check(is_of_grants(self->step) ? self->grant.user : self->token.user, err);
+    if (self->step == CATALOG_GRANT_REMOVE) { return check_grantee(self->grant.user, err); }
+    return catalog__user_check(self->token.user, err);
 }
 
 // --- Grants ---
 
-static const struct catalog_grant *grant_like(const struct catalog__access *access,
-                                              const struct catalog_grant *grant) {
+static struct catalog_grant *grant_like(struct catalog__access *access,
+                                        const struct catalog_grant *grant) {
     for (uint32_t i = 0; i < access->grant_count; i++) {
-        const struct catalog_grant *held = &access->grants[i];
+        struct catalog_grant *held = &access->grants[i];
         if (held->keyspace == grant->keyspace && held->role == grant->role &&
             strcmp(held->user, grant->user) == 0 &&
             slice_equal(catalog_grant_prefix(held), catalog_grant_prefix(grant))) {
@@ -219,6 +235,14 @@ static const struct catalog_grant *grant_like(const struct catalog__access *acce
         }
     }
     return NULL;
+}
+
+// Only removing a grant stops its auditing.
+static void merge_grant(struct catalog_grant *held, const struct catalog_grant *other,
+                        uint64_t version) {
+    if (held->audit || !other->audit) { return; }
+    held->audit = true;
+    held->version = version;
 }
 
 static enum status add_grant(struct catalog *self, const struct catalog_grant *grant,
@@ -230,8 +254,9 @@ static enum status add_grant(struct catalog *self, const struct catalog_grant *g
              NULL)) {
         return err_set(err, STATUS_NOT_FOUND, "the keyspace was deleted");
     }
-    const struct catalog_grant *held = grant_like(access, grant);
+    struct catalog_grant *held = grant_like(access, grant);
     if (held != NULL) {
+        merge_grant(held, grant, receipt->version);
         receipt->id = held->id;
         return STATUS_OK;
     }
@@ -267,7 +292,9 @@ void catalog__move_grants(struct catalog *self, uint32_t from, uint32_t to) {
         if (moved.keyspace != from) { continue; }
         moved.keyspace = to;
         moved.version = access->version = self->version;
-        if (to == 0 || grant_like(access, &moved) != NULL) {
+        struct catalog_grant *held = to != 0 ? grant_like(access, &moved) : NULL;
+        if (held != NULL) { merge_grant(held, &moved, self->version); }
+        if (to == 0 || held != NULL) {
             (void)drop_grants(access, moved.user, moved.id);
             if (self->cluster_version >= CLUSTER_VERSION_LAPSED_GRANTS) { access->lapsed++; }
         } else {

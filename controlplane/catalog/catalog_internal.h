@@ -65,7 +65,7 @@ struct catalog__jobs {
 enum { DELTA_REMOVES = 0x80, DELTA_ACCESS = 0x40, DELTA_FORGOTTEN = 0x20 };
 enum { DELTA_EPOCHS = 0x10, DELTA_JOBS = 0x08 };
 
-// Above the largest encoding of one object: 850 KB of grants, tokens and revocations.
+// Above the largest encoding of one object: 1,040 KB of grants, tokens and revocations.
 enum { CATALOG__OBJECT_SIZE_MAX = 1 << 20 };
 
 struct catalog {

@@ -428,20 +428,22 @@ static void copy_line(enum log_level level, const struct line *line) {
     log_copy(log_copy_ctx, level, line->text + line->prefix_size, line->size - line->prefix_size);
 }
 
-static void write_line(enum log_level level, const char *event, const struct log_field *fields) {
+// Returns false when the line is lost.
+static bool write_line(enum log_level level, const char *event, const struct log_field *fields) {
     const bool has_room = tell_lost();
     struct line line;
     build_line(&line, level, event, fields);
     if (level >= LOG_LEVEL_INFO && !is_audit(event)) { copy_line(level, &line); }
-    if (!is_output(level, event) || (stop_is_fatal() && !is_audit(event))) { return; }
-    if (has_room && log_output_write(&log_output, line.text, line.size)) { return; }
+    if (!is_output(level, event) || (stop_is_fatal() && !is_audit(event))) { return true; }
+    if (has_room && log_output_write(&log_output, line.text, line.size)) { return true; }
     atomic_fetch_add_explicit(&log_lost, 1, memory_order_relaxed);
     log_lost_untold++;
+    return false;
 }
 
 static void tell_suppressed(enum log_level level, const char *event, uint64_t suppressed) {
-    write_line(level, event,
-               (const struct log_field[]){LOG_U64("suppressed", suppressed), LOG__END});
+    (void)write_line(level, event,
+                     (const struct log_field[]){LOG_U64("suppressed", suppressed), LOG__END});
 }
 
 // The time that the limit goes by. A step of the wall clock does not move it.
@@ -449,18 +451,19 @@ static uint64_t steady_us(void) {
     return log_clock != NULL ? log_clock(log_clock_ctx) : (uint64_t)clock_us(CLOCK_MONOTONIC);
 }
 
-void log_write(enum log_level level, const char *event, const struct log_field *fields) {
+static bool try_write(enum log_level level, const char *event, const struct log_field *fields) {
     ASSERT((unsigned)level < LOG_LEVEL_COUNT);
     ASSERT(name_is_sound(event));
     if (is_output(level, event)) {
         atomic_fetch_add_explicit(&log_lines[level], 1, memory_order_relaxed);
     } else if (!log_is_enabled(level)) {
-        return;
+        return true;
     }
     const int errno_before = errno;  // logging must not disturb the error being logged
     // The clock is asked outside the mutex: reading it may log.
     ask_hlc();
     struct line line;
+    bool is_written = true;
     (void)pthread_mutex_lock(&log_mu);
     if (log_sink != NULL) {
         build_line(&line, level, event, fields);
@@ -468,13 +471,23 @@ void log_write(enum log_level level, const char *event, const struct log_field *
         const uint64_t now = steady_us();
         log_limit_expire(&log_limit, now, tell_suppressed);
         if (is_unlimited(event) || log_limit_admit(&log_limit, now, level, event)) {
-            write_line(level, event, fields);
+            is_written = write_line(level, event, fields);
         }
     }
     (void)pthread_mutex_unlock(&log_mu);
     ask_hlc();
     if (log_sink != NULL) { log_sink(log_sink_ctx, level, line.text, line.size); }
     errno = errno_before;
+    return is_written;
+}
+
+void log_write(enum log_level level, const char *event, const struct log_field *fields) {
+    (void)try_write(level, event, fields);
+}
+
+bool log_write_audit(const char *event, const struct log_field *fields) {
+    ASSERT(is_audit(event));
+    return try_write(LOG_LEVEL_INFO, event, fields);
 }
 
 void log_flush(bool all) {

@@ -14,6 +14,12 @@
 size_t log_format(enum log_level level, const char *event, const struct log_field *fields,
                   char out[LOG_LINE_SIZE_MAX]);
 
+// --- Audit lines ---
+
+// As log_write at level info, for an event whose name begins with "audit.". Returns false if the
+// descriptor did not take the line.
+bool log_write_audit(const char *event, const struct log_field *fields);
+
 // --- Rate limit ---
 // How many lines of one event are written in a second.
 // Invariants: each line is either admitted or counted in exactly one summary; an event's second

@@ -305,7 +305,7 @@ TEST(test_watches_start_in_the_past_and_the_future) {
 
 static bool permits(void *ctx, enum etcd_access access, struct slice start, struct slice end) {
     (void)start, (void)end;
-    return access == ETCD_READ && *(bool *)ctx;
+    return (access == ETCD_READ || access == ETCD_READ_AGAIN) && *(bool *)ctx;
 }
 
 TEST(test_a_watch_ends_with_its_permission) {

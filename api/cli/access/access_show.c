@@ -6,7 +6,8 @@
 #include <inttypes.h>
 
 const char *access_show_role(Lightcone__V1__Role role) {
-    static const char *const names[] = {NULL, "reader", "writer", "operator", "admin"};
+    static const char *const names[] = {NULL,    "reader",   "writer", "operator",
+                                        "admin", "consumer", "runner"};
     return (size_t)role < sizeof(names) / sizeof(names[0]) ? names[role] : "unknown";
 }
 
@@ -21,7 +22,8 @@ struct columns *access_show_grants(struct cli *cli, Lightcone__V1__Grant *const 
                      grant->keyspace_deleted ? " (deleted)" : "");
         columns_fields(
             out, grant,
-            "keyspace:null keyspace_id keyspace_deleted prefix[PREFIX|-] by[BY|-] at:time[AT]");
+            "keyspace:null keyspace_id keyspace_deleted prefix[PREFIX|-] topic:null[TOPIC|-] "
+            "audit[AUDIT] by[BY|-] at:time[AT]");
     }
     return out;
 }

@@ -12,7 +12,7 @@
 const char *access_show_role(Lightcone__V1__Role role);
 struct columns *access_show_grants(struct cli *cli, Lightcone__V1__Grant *const *grants,
                                    size_t count);
-#define ACCESS_GRANT_LAYOUT ">ID, USER, ROLE, KEYSPACE, PREFIX, ~BY, ~AT"
+#define ACCESS_GRANT_LAYOUT ">ID, USER, ROLE, KEYSPACE, PREFIX, TOPIC, AUDIT, ~BY, ~AT"
 #define ACCESS_TOKEN_FIELDS \
     "id[ID] user[USER] expires:time[EXPIRES|never] expired by[BY|-] at:time[AT]"
 

@@ -7,34 +7,59 @@
 #include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/operation.h"
 #include "api/toolkit/session/range.h"
+#include "dataplane/base/cluster_version.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 // --- grant add ---
 
+#define ROLE(NAME) LIGHTCONE__V1__ROLE__ROLE_##NAME
+
 static enum cli_exit take_role(struct cli *cli, Lightcone__V1__GrantAddRequest *request) {
     const char *role = cli->args.operands[1];
-    for (int i = LIGHTCONE__V1__ROLE__ROLE_READER; i <= LIGHTCONE__V1__ROLE__ROLE_ADMIN; i++) {
+    for (int i = ROLE(READER); i <= ROLE(RUNNER); i++) {
         if (strcmp(role, access_show_role((Lightcone__V1__Role)i)) == 0) {
             request->role = (Lightcone__V1__Role)i;
         }
     }
-    if (request->role == LIGHTCONE__V1__ROLE__ROLE_UNSPECIFIED) {
-        return cli_usage(cli, "ROLE: \"%.40s\" is not one of reader, writer, operator or admin",
-                         role);
+    if (request->role == ROLE(UNSPECIFIED)) {
+        return cli_usage(
+            cli,
+            "ROLE: \"%.40s\" is not one of reader, writer, consumer, runner, operator or admin",
+            role);
     }
+    const bool is_consumer = request->role == ROLE(CONSUMER);
+    const bool needs_keyspace = request->role <= ROLE(WRITER) || is_consumer;
     const bool has_keyspace = cli->args.operand_count > 2;
-    if (request->role <= LIGHTCONE__V1__ROLE__ROLE_WRITER && !has_keyspace) {
+    const bool has_prefix = args_has(&cli->args, "prefix");
+    if (needs_keyspace && !has_keyspace) {
         return cli_usage(cli, "the %s role requires a KEYSPACE, or '*' for all keyspaces", role);
     }
-    if (request->role > LIGHTCONE__V1__ROLE__ROLE_WRITER &&
-        (has_keyspace || args_has(&cli->args, "prefix"))) {
+    if (!needs_keyspace && (has_keyspace || has_prefix)) {
         return cli_usage(
             cli, "the %s role applies to the whole cluster: omit KEYSPACE and --prefix", role);
     }
+    if (is_consumer && (has_prefix || !args_has(&cli->args, "topic"))) {
+        return cli_usage(cli, "the consumer role requires --topic, and takes no --prefix");
+    }
+    if (!is_consumer && args_has(&cli->args, "topic")) {
+        return cli_usage(cli, "--topic applies only to the consumer role");
+    }
     if (has_keyspace) { request->keyspace = cli->args.operands[2]; }
+    if (is_consumer) { request->topic = (char *)args_text(&cli->args, "topic"); }
     return CLI_OK;
+}
+
+// A node of release 0.5 would add the grant without auditing.
+static enum cli_exit check_audit(struct cli *cli) {
+    const Lightcone__V1__ClusterStatusResponse *status =
+        ASK(cli, ClusterStatus, NULL, NULL, .direct = true);
+    if (status == NULL) { return cli->failure; }
+    if (status->cluster_version >= CLUSTER_VERSION_14) { return CLI_OK; }
+    return cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
+                         "auditing a grant requires cluster version 14",
+                         "lightcone cluster upgrade");
 }
 
 static enum cli_exit send_add(struct cli *cli, const Lightcone__V1__GrantAddRequest *request) {
@@ -46,7 +71,10 @@ static enum cli_exit send_add(struct cli *cli, const Lightcone__V1__GrantAddRequ
         json_t *object = json_incref(grant->json);
         cli_json_bool(object, "existed", response->existed);
         columns_print(grant, ACCESS_GRANT_LAYOUT);
-        if (response->existed) { cli_warn(cli, "%s already has this grant", request->user); }
+        if (response->existed) {
+            cli_warn(cli, "%s already has this grant%s", request->user,
+                     response->grant->audit ? ", which is now audited" : "");
+        }
         access_show_change(cli, object, response);
     }
     return CLI_OK;
@@ -58,7 +86,9 @@ static enum cli_exit run_add(struct cli *cli) {
     operation_name_operator(by);
     request.user = cli->args.operands[0];
     request.by = by;
+    request.audit = args_flag(&cli->args, "audit");
     enum cli_exit exit = take_role(cli, &request);
+    if (exit == CLI_OK && request.audit) { exit = check_audit(cli); }
     if (exit != CLI_OK) { return exit; }
     const char *text = args_text(&cli->args, "prefix");
     if (text == NULL) { return send_add(cli, &request); }
@@ -81,6 +111,13 @@ static const struct args_option add_options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "PREFIX",
      .help = "restrict the grant to keys with this prefix (up to 256 bytes)"},
+    {.name = "topic",
+     .kind = ARGS_TEXT,
+     .placeholder = "TOPIC",
+     .help = "the topic whose messages a consumer receives"},
+    {.name = "audit",
+     .kind = ARGS_FLAG,
+     .help = "record the user's requests within this grant in the audit log, without values"},
     SESSION_OPTION_LITERAL,
 };
 
@@ -91,15 +128,18 @@ const struct cli_command commands_grant_add = {
     .summary = "grant a role to a user",
     .details =
         "A reader can read KEYSPACE, and a writer can read and write it. Use '*' for all "
-        "keyspaces. An operator has read-only access to the cluster's state. An admin has full "
+        "keyspaces. A consumer can receive and acknowledge the messages of one topic. A runner can "
+        "run the cluster's jobs. An operator has read-only access to the cluster's state. An admin has full "
         "access. Grants follow a renamed keyspace and carry over to a keyspace that replaces it. "
         "Nodes enforce grants only when tls.dir is set.",
     .examples = "  lightcone grant add app writer orders --prefix eu/\n"
                 "  lightcone grant add reports reader '*'\n"
+                "  lightcone grant add support reader orders --audit\n"
+                "  lightcone grant add mailer consumer orders --topic mail\n"
                 "  lightcone grant add oncall operator\n",
     .operand_min = 2,
     .operand_max = 3,
-    .options = {add_options, 2},
+    .options = {add_options, sizeof(add_options) / sizeof(add_options[0])},
     .run = run_add,
 };
 

@@ -29,6 +29,7 @@ struct etcd_error {
 
 enum etcd_access {
     ETCD_READ,
+    ETCD_READ_AGAIN,  // a watch's range before a message, which is not audited again
     ETCD_WRITE,
     ETCD_WRITE_OPTIONAL,  // the call continues without it, so a denial is not audited
 };

@@ -159,10 +159,10 @@ static void cancel(struct watcher *watcher, int64_t compact_revision, const char
     respond(self, response, compact_revision != 0 ? 0 : etcd_revision(mark_of(self)));
 }
 
-static bool is_permitted(const struct watcher *watcher) {
+static bool is_permitted(const struct watcher *watcher, enum etcd_access access) {
     const struct etcd_caller *caller = &watcher->session->stream->caller;
     return caller->permits == NULL ||
-           caller->permits(caller->ctx, ETCD_READ, bytes_slice(watcher->cursor.start),
+           caller->permits(caller->ctx, access, bytes_slice(watcher->cursor.start),
                            watcher->is_single_key ? SLICE_EMPTY : bytes_slice(watcher->cursor.end));
 }
 
@@ -213,7 +213,7 @@ static size_t serve(struct session *self, struct watcher *watcher) {
         cancel(watcher, watcher->compacted, "");
     } else if (cursor->compact_revision != 0) {
         cancel(watcher, cursor->compact_revision, cursor->is_oversized ? OVERSIZED_TEXT : "");
-    } else if (!is_permitted(watcher)) {
+    } else if (!is_permitted(watcher, ETCD_READ_AGAIN)) {
         cancel(watcher, 0, DENIED_TEXT);
     } else if (batch.count > 0) {
         send_batch(watcher, batch);
@@ -399,7 +399,7 @@ static const char *init_watcher(struct watcher *watcher, struct session *self,
     if (range_end.size > 0 && !slice_equal(range_end, zero) && slice_compare(key, range_end) >= 0) {
         return "mvcc: watcher range is empty";
     }
-    if (!is_permitted(watcher)) { return DENIED_TEXT; }
+    if (!is_permitted(watcher, ETCD_READ)) { return DENIED_TEXT; }
     if (watcher->id != 0 && find_watcher(self, watcher->id) != NULL) {
         return "mvcc: duplicate watch ID provided on the WatchStream";
     }

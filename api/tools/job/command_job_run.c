@@ -223,7 +223,7 @@ static enum cli_exit run(struct cli *cli) {
     }
     if (st == STATUS_WRONG_CLUSTER) { mark_feeds(&self, &err); }
     interrupt_release();
-    if (st == STATUS_PERMISSION_DENIED) { (void)err_set(&err, st, JOB_NEEDS_ADMIN); }
+    if (st == STATUS_PERMISSION_DENIED) { (void)err_set(&err, st, JOB_NEEDS_ROLE); }
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
 }
 
@@ -262,7 +262,7 @@ const struct cli_command commands_job_run = {
         "jobs, and take over those of a dead or frozen runner within 30 seconds. Give all "
         "of them the same secrets. A runner takes only jobs whose data may be in its region; "
         "without --region, only those whose data may be in every region that has nodes. "
-        "Requires the admin role.",
+        "Requires the runner role, which permits only what the jobs need.",
     .examples = "  lightcone job run --region eu-west --secrets /etc/lightcone/jobs\n",
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,

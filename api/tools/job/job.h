@@ -9,7 +9,7 @@
 
 #include <pthread.h>
 
-#define JOB_NEEDS_ADMIN  "running or changing jobs requires the admin role"
+#define JOB_NEEDS_ROLE   "running jobs requires the runner role, and changing them the admin role"
 #define JOB_ACTION(name) LIGHTCONE__V1__JOB_ACTION__JOB_ACTION_##name
 #define JOB_KIND(name)   LIGHTCONE__V1__JOB_KIND__JOB_KIND_##name
 

@@ -66,7 +66,7 @@ enum status job_claim_take(struct job_claim *self, uint64_t wait_ms, struct err 
     if (st == STATUS_OK) {
         st = lc_campaign(self->session.client, &options, runner, &self->lock, err);
     }
-    if (st == STATUS_PERMISSION_DENIED) { return err_set(err, st, JOB_NEEDS_ADMIN); }
+    if (st == STATUS_PERMISSION_DENIED) { return err_set(err, st, JOB_NEEDS_ROLE); }
     return st == STATUS_OK ? load(self, err) : st;
 }
 

@@ -923,6 +923,7 @@ message ClusterStatusResponse {
   repeated string remarks = 23;
   string health = 24;
   repeated HealthFinding findings = 25;
+  string encryption_key_id = 26;
 }
 message IncompleteReplica {
   uint64 shard = 1;

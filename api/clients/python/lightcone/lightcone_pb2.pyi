@@ -112,8 +112,10 @@ REPLICA_ROLE_LEARNER: ReplicaRole
 REPLICA_ROLE_LEAVING: ReplicaRole
 REPLICA_ROLE_VOTER: ReplicaRole
 ROLE_ADMIN: Role
+ROLE_CONSUMER: Role
 ROLE_OPERATOR: Role
 ROLE_READER: Role
+ROLE_RUNNER: Role
 ROLE_UNSPECIFIED: Role
 ROLE_WRITER: Role
 SHARD_MERGE_STATE_CEDED: ShardMergeState
@@ -448,12 +450,13 @@ class ClusterStatusRequest(_message.Message):
     def __init__(self, health: _Optional[_Union[HealthScope, str]] = ...) -> None: ...
 
 class ClusterStatusResponse(_message.Message):
-    __slots__ = ["away", "catalog_leader", "catalog_version", "cluster_id", "cluster_version", "findings", "health", "hlc", "incomplete", "initialized", "keyspace_count", "leaderless", "node_count", "node_live_count", "remarks", "served_by", "shard_count", "shard_leaderless_count", "spoken_versions", "version"]
+    __slots__ = ["away", "catalog_leader", "catalog_version", "cluster_id", "cluster_version", "encryption_key_id", "findings", "health", "hlc", "incomplete", "initialized", "keyspace_count", "leaderless", "node_count", "node_live_count", "remarks", "served_by", "shard_count", "shard_leaderless_count", "spoken_versions", "version"]
     AWAY_FIELD_NUMBER: _ClassVar[int]
     CATALOG_LEADER_FIELD_NUMBER: _ClassVar[int]
     CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_VERSION_FIELD_NUMBER: _ClassVar[int]
+    ENCRYPTION_KEY_ID_FIELD_NUMBER: _ClassVar[int]
     FINDINGS_FIELD_NUMBER: _ClassVar[int]
     HEALTH_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
@@ -474,6 +477,7 @@ class ClusterStatusResponse(_message.Message):
     catalog_version: int
     cluster_id: bytes
     cluster_version: int
+    encryption_key_id: str
     findings: _containers.RepeatedCompositeFieldContainer[HealthFinding]
     health: str
     hlc: int
@@ -489,7 +493,7 @@ class ClusterStatusResponse(_message.Message):
     shard_leaderless_count: int
     spoken_versions: _containers.RepeatedCompositeFieldContainer[SpokenVersion]
     version: str
-    def __init__(self, cluster_id: _Optional[bytes] = ..., initialized: bool = ..., catalog_version: _Optional[int] = ..., catalog_leader: _Optional[int] = ..., node_count: _Optional[int] = ..., node_live_count: _Optional[int] = ..., keyspace_count: _Optional[int] = ..., shard_count: _Optional[int] = ..., shard_leaderless_count: _Optional[int] = ..., hlc: _Optional[int] = ..., served_by: _Optional[int] = ..., version: _Optional[str] = ..., cluster_version: _Optional[int] = ..., spoken_versions: _Optional[_Iterable[_Union[SpokenVersion, _Mapping]]] = ..., incomplete: _Optional[_Iterable[_Union[IncompleteReplica, _Mapping]]] = ..., leaderless: _Optional[_Iterable[int]] = ..., away: _Optional[_Iterable[int]] = ..., remarks: _Optional[_Iterable[str]] = ..., health: _Optional[str] = ..., findings: _Optional[_Iterable[_Union[HealthFinding, _Mapping]]] = ...) -> None: ...
+    def __init__(self, cluster_id: _Optional[bytes] = ..., initialized: bool = ..., catalog_version: _Optional[int] = ..., catalog_leader: _Optional[int] = ..., node_count: _Optional[int] = ..., node_live_count: _Optional[int] = ..., keyspace_count: _Optional[int] = ..., shard_count: _Optional[int] = ..., shard_leaderless_count: _Optional[int] = ..., hlc: _Optional[int] = ..., served_by: _Optional[int] = ..., version: _Optional[str] = ..., cluster_version: _Optional[int] = ..., spoken_versions: _Optional[_Iterable[_Union[SpokenVersion, _Mapping]]] = ..., incomplete: _Optional[_Iterable[_Union[IncompleteReplica, _Mapping]]] = ..., leaderless: _Optional[_Iterable[int]] = ..., away: _Optional[_Iterable[int]] = ..., remarks: _Optional[_Iterable[str]] = ..., health: _Optional[str] = ..., findings: _Optional[_Iterable[_Union[HealthFinding, _Mapping]]] = ..., encryption_key_id: _Optional[str] = ...) -> None: ...
 
 class ClusterUnsafeRecoverRequest(_message.Message):
     __slots__ = ["by", "confirm", "gone", "reason"]
@@ -1021,8 +1025,9 @@ class FollowerSetResponse(_message.Message):
     def __init__(self, pin: _Optional[_Union[Pin, _Mapping]] = ..., timestamp: _Optional[int] = ..., fences: _Optional[_Iterable[_Union[FenceInterval, _Mapping]]] = ...) -> None: ...
 
 class Grant(_message.Message):
-    __slots__ = ["at", "by", "id", "keyspace", "keyspace_deleted", "keyspace_id", "prefix", "role", "user"]
+    __slots__ = ["at", "audit", "by", "id", "keyspace", "keyspace_deleted", "keyspace_id", "prefix", "role", "topic", "user"]
     AT_FIELD_NUMBER: _ClassVar[int]
+    AUDIT_FIELD_NUMBER: _ClassVar[int]
     BY_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_DELETED_FIELD_NUMBER: _ClassVar[int]
@@ -1030,8 +1035,10 @@ class Grant(_message.Message):
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     PREFIX_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
     at: int
+    audit: bool
     by: str
     id: int
     keyspace: str
@@ -1039,22 +1046,27 @@ class Grant(_message.Message):
     keyspace_id: int
     prefix: bytes
     role: Role
+    topic: str
     user: str
-    def __init__(self, id: _Optional[int] = ..., user: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., prefix: _Optional[bytes] = ..., by: _Optional[str] = ..., at: _Optional[int] = ..., keyspace_deleted: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., user: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., prefix: _Optional[bytes] = ..., by: _Optional[str] = ..., at: _Optional[int] = ..., keyspace_deleted: bool = ..., topic: _Optional[str] = ..., audit: bool = ...) -> None: ...
 
 class GrantAddRequest(_message.Message):
-    __slots__ = ["by", "keyspace", "prefix", "role", "user"]
+    __slots__ = ["audit", "by", "keyspace", "prefix", "role", "topic", "user"]
+    AUDIT_FIELD_NUMBER: _ClassVar[int]
     BY_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     PREFIX_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
+    audit: bool
     by: str
     keyspace: str
     prefix: bytes
     role: Role
+    topic: str
     user: str
-    def __init__(self, user: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., keyspace: _Optional[str] = ..., prefix: _Optional[bytes] = ..., by: _Optional[str] = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., keyspace: _Optional[str] = ..., prefix: _Optional[bytes] = ..., by: _Optional[str] = ..., topic: _Optional[str] = ..., audit: bool = ...) -> None: ...
 
 class GrantAddResponse(_message.Message):
     __slots__ = ["auth_version", "existed", "grant", "nodes_behind"]
@@ -3891,22 +3903,26 @@ class WhoAmIRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class WhoAmIResponse(_message.Message):
-    __slots__ = ["auth", "auth_version", "grants", "proof", "role", "token", "user"]
+    __slots__ = ["auth", "auth_version", "expires", "grants", "groups", "proof", "role", "token", "user"]
     AUTH_FIELD_NUMBER: _ClassVar[int]
     AUTH_VERSION_FIELD_NUMBER: _ClassVar[int]
+    EXPIRES_FIELD_NUMBER: _ClassVar[int]
     GRANTS_FIELD_NUMBER: _ClassVar[int]
+    GROUPS_FIELD_NUMBER: _ClassVar[int]
     PROOF_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
     auth: str
     auth_version: int
+    expires: int
     grants: _containers.RepeatedCompositeFieldContainer[Grant]
+    groups: _containers.RepeatedScalarFieldContainer[str]
     proof: str
     role: Role
     token: Token
     user: str
-    def __init__(self, user: _Optional[str] = ..., proof: _Optional[str] = ..., token: _Optional[_Union[Token, _Mapping]] = ..., role: _Optional[_Union[Role, str]] = ..., grants: _Optional[_Iterable[_Union[Grant, _Mapping]]] = ..., auth: _Optional[str] = ..., auth_version: _Optional[int] = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., proof: _Optional[str] = ..., token: _Optional[_Union[Token, _Mapping]] = ..., role: _Optional[_Union[Role, str]] = ..., grants: _Optional[_Iterable[_Union[Grant, _Mapping]]] = ..., auth: _Optional[str] = ..., auth_version: _Optional[int] = ..., groups: _Optional[_Iterable[str]] = ..., expires: _Optional[int] = ...) -> None: ...
 
 class Writer(_message.Message):
     __slots__ = ["note", "txn_id", "user"]

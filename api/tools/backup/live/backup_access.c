@@ -2,6 +2,7 @@
 #include "api/toolkit/session/operation.h"
 #include "api/tools/backup/format/backup_format.h"
 #include "api/tools/backup/live/backup_live.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/shard/shard_home.h"
 
 enum status backup_grants_read(const struct session *session, json_t *grants, struct err *err) {
@@ -14,10 +15,30 @@ enum status backup_grants_read(const struct session *session, json_t *grants, st
             continue;
         }
         json_t *prefix = backup_json_from_bytes(slice_make(it->prefix.data, it->prefix.len));
-        (void)json_array_append_new(grants, json_pack("{s:s,s:i,s:o}", "user", it->user, "role",
-                                                      (int)it->role, "prefix", prefix));
+        json_t *saved =
+            json_pack("{s:s,s:i,s:o}", "user", it->user, "role", (int)it->role, "prefix", prefix);
+        if (it->topic[0] != '\0') { cli_json_string(saved, "topic", it->topic); }
+        if (it->audit) { cli_json_bool(saved, "audit", true); }
+        (void)json_array_append_new(grants, saved);
     }
     return STATUS_OK;
+}
+
+static bool agree(const json_t *a, const json_t *b, const char *member) {
+    const json_t *left = json_object_get(a, member);
+    const json_t *right = json_object_get(b, member);
+    return left == right || json_equal(left, right);
+}
+
+json_t *backup_grants_find(const json_t *grants, const json_t *grant) {
+    for (size_t i = 0; i < json_array_size(grants); i++) {
+        json_t *it = json_array_get(grants, i);
+        if (agree(it, grant, "user") && agree(it, grant, "role") && agree(it, grant, "prefix") &&
+            agree(it, grant, "topic")) {
+            return it;
+        }
+    }
+    return NULL;
 }
 
 enum status backup_rules_read(const struct session *session, struct backup_rules *out,
@@ -32,10 +53,29 @@ enum status backup_rules_read(const struct session *session, struct backup_rules
     return STATUS_OK;
 }
 
+// A node of release 0.5 would add an audited grant without its flag, so the version comes first.
+static enum status check_version(const struct session *session, const json_t *grants,
+                                 struct err *err) {
+    ARENA_SCOPE;
+    for (size_t i = 0; i < json_array_size(grants); i++) {
+        const json_t *it = json_array_get(grants, i);
+        if (!json_is_true(json_object_get(it, "audit"))) { continue; }
+        const Lightcone__V1__ClusterStatusResponse *status =
+            CALL(session, ClusterStatus, NULL, err, CALL_RETRY);
+        if (status == NULL) { return err->status; }
+        if (status->cluster_version >= CLUSTER_VERSION_14) { break; }
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "the audited grant of %.80s requires cluster version %d: run `lightcone cluster upgrade`",
+            backup_json_text(it, "user"), CLUSTER_VERSION_14);
+    }
+    return STATUS_OK;
+}
+
 enum status backup_grants_add(const struct session *session, const json_t *grants,
                               const char *keyspace, struct err *err) {
     char by[OPERATION_BY_SIZE];
-    enum status st = STATUS_OK;
+    enum status st = check_version(session, grants, err);
     operation_name_operator(by);
     for (size_t i = 0; i < json_array_size(grants) && st == STATUS_OK; i++) {
         const json_t *it = json_array_get(grants, i);
@@ -45,7 +85,10 @@ enum status backup_grants_add(const struct session *session, const json_t *grant
         request.role = (Lightcone__V1__Role)backup_json_number(it, "role");
         request.prefix = (ProtobufCBinaryData){prefix->size, prefix->data};
         request.by = by;
-        if (request.role <= LIGHTCONE__V1__ROLE__ROLE_WRITER) {
+        request.topic = (char *)backup_json_text(it, "topic");
+        request.audit = json_is_true(json_object_get(it, "audit"));
+        if (request.role <= LIGHTCONE__V1__ROLE__ROLE_WRITER ||
+            request.role == LIGHTCONE__V1__ROLE__ROLE_CONSUMER) {
             request.keyspace = (char *)keyspace;
         }
         st = CALL_STATUS(session, GrantAdd, &request, err, CALL_RETRY);
@@ -102,8 +145,9 @@ enum status backup_grants_drop_removed(struct cli *cli, const struct session *se
     const enum status st = backup_grants_read(session, held, err);
     for (size_t i = 0; i < json_array_size(grants) && st == STATUS_OK;) {
         const json_t *it = json_array_get(grants, i);
-        if (contains(held, it)) {
-            i++;
+        json_t *current = backup_grants_find(held, it);
+        if (current != NULL) {
+            (void)json_array_set(grants, i++, current);
             continue;
         }
         cli_warn_always(cli,

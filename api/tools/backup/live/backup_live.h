@@ -142,7 +142,10 @@ NODISCARD enum status backup_rules_read(const struct session *session, struct ba
 // `keyspace` is a name, or "*".
 NODISCARD enum status backup_grants_add(const struct session *session, const json_t *grants,
                                         const char *keyspace, struct err *err);
-// Removes and names the saved grants that backup_grants_read no longer finds.
+// Returns the member of `grants` that equals `grant` except for its audit flag, or NULL.
+json_t *backup_grants_find(const json_t *grants, const json_t *grant);
+// Removes and names the saved grants that backup_grants_read no longer finds. The others get their
+// current audit flag.
 NODISCARD enum status backup_grants_drop_removed(struct cli *cli, const struct session *session,
                                                  json_t *grants, struct err *err);
 NODISCARD enum status backup_tokens_read(const struct session *session, json_t *tokens,

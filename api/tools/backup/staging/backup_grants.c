@@ -183,10 +183,7 @@ static enum status note_deletion(struct damage *damage, const struct backup_inve
 }
 
 static bool has_grant(const json_t *grants, const json_t *grant) {
-    for (size_t i = 0; i < json_array_size(grants); i++) {
-        if (json_equal(json_array_get(grants, i), grant)) { return true; }
-    }
-    return false;
+    return backup_grants_find(grants, grant) != NULL;
 }
 
 // A swap moves the grants to the successor, where they may have been removed since. An unrelated

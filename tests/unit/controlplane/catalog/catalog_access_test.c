@@ -139,7 +139,8 @@ static void follow(struct catalog *follower) {
 TEST(test_every_field_reaches_a_follower) {
     struct catalog_access_change grant = change(CATALOG_GRANT_ADD, "", 0);
     struct catalog_access_change token = change(CATALOG_TOKEN_CREATE, "", 0);
-    grant.grant = (struct catalog_grant){0, 0, "a@b", CATALOG_ROLE_WRITER, 1, 3, "e\0u", "me", {7}};
+    grant.grant =
+        (struct catalog_grant){0, 0, "a@b", CATALOG_ROLE_WRITER, 1, 3, "e\0u", "me", {7}, true};
     token.token = (struct catalog_token){0, 0, "ci", {1, [31] = 2}, {9}, "you", {8}};
     assert_int_equal(send(grant), STATUS_OK);
     assert_int_equal(send(token), STATUS_OK);
@@ -147,7 +148,7 @@ TEST(test_every_field_reaches_a_follower) {
     follow(follower);
     const struct catalog_grant *g = catalog_grant(follower, 1);
     const struct catalog_token *t = catalog_token(follower, 1);
-    assert_true(g->role == CATALOG_ROLE_WRITER && g->keyspace == 1 && g->at.v == 7);
+    assert_true(g->role == CATALOG_ROLE_WRITER && g->keyspace == 1 && g->at.v == 7 && g->audit);
     assert_true(slice_equal(catalog_grant_prefix(g), SLICE_LITERAL("e\0u")));
     assert_string_equal(g->user, "a@b");
     assert_string_equal(g->by, "me");
@@ -158,6 +159,24 @@ TEST(test_every_field_reaches_a_follower) {
     assert_true(catalog_grant(follower, 2) == NULL && catalog_token(follower, 0) == NULL);
     assert_int_equal(catalog_auth_version(follower), receipt.version);
     catalog_destroy(follower);
+}
+
+TEST(test_adding_a_grant_again_starts_but_never_stops_its_auditing) {
+    const char *user = "group:okta:Domain Admins";
+    assert_int_equal(add(user, 1), STATUS_OK);
+    struct catalog *follower = catalog_create();
+    follow(follower);
+    assert_false(catalog_grant(follower, 1)->audit);
+    struct catalog_access_change audited = change(CATALOG_GRANT_ADD, user, 0);
+    audited.grant = *catalog_grant(catalog, 1);
+    audited.grant.audit = true;
+    assert_int_equal(send(audited), STATUS_OK);
+    assert_int_equal(add(user, 1), STATUS_OK);
+    follow(follower);
+    assert_true(catalog_grant_count(follower) == 1 && catalog_grant(follower, 1)->audit);
+    catalog_destroy(follower);
+    assert_int_equal(send(change(CATALOG_TOKEN_CREATE, user, 0)), STATUS_INVALID_ARGUMENT);
+    assert_int_equal(send(change(CATALOG_GRANT_REMOVE, user, 0)), STATUS_OK);
 }
 
 TEST(test_removals_take_what_they_name) {
@@ -208,7 +227,8 @@ TEST(test_late_copies_change_nothing) {
 }
 
 TEST(test_bad_commands_are_refused) {
-    const char *const users[] = {"", "root", "*", "a b", "a/b"};
+    const char *const users[] = {"",   "root",  "*",    "a b",  "a/b",   ":a",
+                                 "a:", "a b:c", "a:\"", "a:\n", "a:\xff"};
     for (size_t i = 0; i < sizeof(users) / sizeof(users[0]); i++) {
         assert_int_equal(add(users[i], 1), STATUS_INVALID_ARGUMENT);
         assert_int_equal(send(change(CATALOG_TOKEN_CREATE, users[i], 0)), STATUS_INVALID_ARGUMENT);
@@ -218,6 +238,9 @@ TEST(test_bad_commands_are_refused) {
         {.user = "a"},
         {.user = "a", .role = CATALOG_ROLE_COUNT},
         {.user = "a", .role = CATALOG_ROLE_ADMIN, .keyspace = 1},
+        {.user = "a", .role = CATALOG_ROLE_RUNNER, .keyspace = 1},
+        {.user = "a", .role = CATALOG_ROLE_CONSUMER, .keyspace = 1},
+        {.user = "a", .role = CATALOG_ROLE_CONSUMER, .prefix_size = 1, .prefix = "A"},
         {.user = "a", .role = CATALOG_ROLE_OPERATOR, .prefix_size = 1}};
     struct catalog_access_change command = change(CATALOG_GRANT_ADD, "app", 0);
     struct codec_writer w = writer();
@@ -240,6 +263,7 @@ TEST(test_limits) {
         const enum status wanted = i < CATALOG_GRANTS_MAX ? STATUS_OK : STATUS_RESOURCE_EXHAUSTED;
         (void)snprintf(user, sizeof(user), "%063u", i);
         struct catalog_access_change command = change(CATALOG_GRANT_ADD, user, 0);
+        (void)snprintf(command.grant.user, CATALOG_GRANTEE_SIZE, "p:%0253u", i);
         command.grant.prefix_size = CATALOG_PREFIX_SIZE_MAX;
         memcpy(command.grant.by, user, sizeof(user));
         assert_int_equal(send(command), wanted);
