@@ -32,6 +32,7 @@ cluster_suite(
         "restored_test",
     ],
     slow = {
+        "access_test": ["LostAuditTest"],
         "compaction_test": ["HistoryTest"],
         "json_test": [
             "JsonTest.test_a_silent_connection_is_closed_but_a_quiet_watch_is_not",

@@ -14,7 +14,7 @@ from cluster import pb, rpc, wait
 from etcd_client import DEADLINE, Client, prefix
 from etcd_servers import SecureEtcdCluster, etcdctl
 from json_client import JsonClient, b64, next_chunk
-from log_lines import line
+from log_lines import line, lines
 from scrape import series
 from secure import Pki, credentials, install, reload
 
@@ -51,6 +51,16 @@ class AccessCase(unittest.TestCase):
         return str(re.findall(r"lc_\w+", self.cluster.lightcone("token", "create", name).stdout)[0])
 
 
+class LostAuditTest(AccessCase):
+    def test_an_audited_client_is_sent_to_another_node(self) -> None:
+        self.cluster = SecureEtcdCluster(1, extra="audit: {file: /dev/full}")
+        self.enterContext(self.cluster).serve()
+        self.cluster.lightcone("grant", "add", "aud", "writer", "etcd", "--audit")
+        certs = self.cluster.pki.client("aud")
+        self.assertEqual(self.put(certs, b"key")[0], grpc.StatusCode.UNAVAILABLE.value[0])
+        self.assertEqual(self.cluster.clients[0].Range(key=b"key").count, 0)
+
+
 class GrantTest(AccessCase):
     @classmethod
     def setUpClass(cls) -> None:
@@ -66,6 +76,24 @@ class GrantTest(AccessCase):
         self.assertEqual(client.Range(**prefix(b"ann/")).count, 1)
         self.assertEqual(outcome(client.future("Range", key=b"ann/", range_end=b"\0")), DENIED)
         self.assertEqual(outcome(client.future("Compact", revision=1)), DENIED)
+
+    def test_an_audited_grant(self) -> None:
+        def recorded() -> list[tuple[str, str]]:
+            return [(it["method"], it["use"]) for it in lines(self.cluster.nodes[0], "audit.access", user="aud", keyspace="etcd")]
+        self.user("aud")
+        certs = self.cluster.pki.client("aud")
+        client = self.clients(certs)[0]
+        early = self.enterContext(client.watch(key=b"aud/1"))
+        self.assertTrue(early.receive().created)
+        self.cluster.lightcone("grant", "add", "aud", "writer", "etcd", "--prefix", "aud/", "--audit")
+        watch = self.enterContext(client.watch(key=b"aud/1"))
+        self.assertTrue(watch.receive().created)
+        self.assertEqual(self.put(certs, b"aud/1"), OK)
+        self.assertEqual((len(watch.events(2)), client.Range(**prefix(b"aud/")).count), (2, 1))
+        self.assertEqual(recorded(), [("etcd.Watch.Watch", "read"), *[("etcd.KV.Put", "write")] * 2, ("etcd.KV.Range", "read")])
+        with self.assertRaises(grpc.RpcError) as ended:
+            early.receive()
+        self.assertEqual(ended.exception.code(), grpc.StatusCode.UNAVAILABLE)
 
     def test_a_grant_on_another_keyspace_allows_no_lease(self) -> None:
         self.cluster.create("other", shards=1, replicas=1)

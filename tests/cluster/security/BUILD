@@ -14,10 +14,17 @@ lightcone_cc_binary(
 
 cluster_suite(
     extra_data = {
+        "audited_grants_test": ["users_test.py"],
+        "least_privilege_test": ["users_test.py"],
         "tls_client_test": [":visit"],
         "users_test": ["//:docs/how-to/access-control.md"],
     },
     slow = {
+        "audited_grants_test": [
+            "BackupTest",
+            "LossTest",
+        ],
+        "least_privilege_test": ["RunnerTest"],
         "tls_client_test": ["ChangeTest"],
         "tls_test": ["ChangeTest.test_the_ca_is_exchanged_under_load"],
     },

@@ -247,3 +247,43 @@ TEST(test_a_writer_of_all_keyspaces_only_reads_that_of_the_jobs) {
     assert_false(access_rights_write_some(rights, 2));
     access_table_unref(table);
 }
+
+// Goal: grants that are divided among a user and its groups permit what they would for one user,
+// and a span is audited exactly if one of its keys is in an audited grant.
+TEST(test_a_union_and_its_audited_grants_match_the_model) {
+    static const char *const groups[] = {"none", "group:a", "group:b"};
+    for (uint64_t seed = 0; seed < ROUNDS / 5; seed++) {
+        struct world world;
+        draw_grants(&world, seed);
+        struct world divided = world;
+        struct world audited = {0};
+        for (uint32_t i = 0; i < world.count; i++) {
+            struct catalog_grant *it = &divided.grants[i];
+            if (strcmp(it->user, "app") != 0) { continue; }
+            it->audit = prng_chance(&world.prng, 1, 4);
+            if (it->audit) {
+                audited.grants[audited.count] = *it;
+                audited.grants[audited.count++].role = CATALOG_ROLE_READER;
+            }
+            if (i % 3 != 0) { (void)snprintf(it->user, sizeof(it->user), "%s", groups[i % 3]); }
+        }
+        struct access_table *table = table_of(&divided);
+        const struct access_rights *rights = access_table_rights_of(table, "app", groups, 3);
+        for (uint32_t place = 0; place < SPANS; place++) {
+            const struct access_span span = draw_span(&world, place);
+            const enum access_use use = place % 2 == 0 ? ACCESS_READ : ACCESS_WRITE;
+            bool is_covered = true;
+            bool is_audited = false;
+            for (uint32_t number = 0; number < KEY_COUNT; number++) {
+                const struct word key = key_at(number);
+                if (!holds(&span, word_slice(&key))) { continue; }
+                is_covered &= model_allows(&world, span.keyspace, word_slice(&key), use);
+                is_audited |= model_allows(&audited, span.keyspace, word_slice(&key), ACCESS_READ);
+            }
+            assert_int_equal(access_rights_cover(rights, &span, use), is_covered);
+            assert_int_equal(access_rights_auditor(rights, &span, use) != 0, is_audited);
+        }
+        access_rights_release(rights);
+        access_table_unref(table);
+    }
+}

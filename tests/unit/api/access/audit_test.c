@@ -57,6 +57,34 @@ static void refuse(struct world *self, const char *user, uint64_t now_ns) {
     audit_refuse(self->audit, &refusal, now_ns);
 }
 
+// Goal: without a file, exactly the records that the log's reader gets are reported as written.
+TEST(test_an_access_fails_while_the_reader_of_the_log_is_behind) {
+    const struct audit_access access = {{"ann", 0, "127.0.0.1:1", "Data.Read"}, .grant = 7};
+    struct audit *audit = NULL;
+    int ends[2];
+    assert_int_equal(audit_create(NULL, &audit, NULL), STATUS_OK);
+    assert_int_equal(pipe(ends), 0);
+    log_set_sink(NULL, NULL);
+    log_set_fd(ends[1]);
+    uint32_t written = 0;
+    while (written < 100000 && audit_access(audit, &access)) {
+        written++;
+    }
+    static char text[1 << 21];
+    const ssize_t size = read(ends[0], text, sizeof(text));
+    const bool has_recovered = audit_access(audit, &access);
+    audit_destroy(audit);
+    log_set_fd(STDERR_FILENO);
+    (void)close(ends[0]);
+    (void)close(ends[1]);
+    uint32_t received = 0;
+    for (ssize_t i = 0; i < size; i++) {
+        received += text[i] == '\n';
+    }
+    assert_true(written > 0 && has_recovered);
+    assert_int_equal(received, written);
+}
+
 TEST(test_first_refusal_at_once_then_sums) {
     struct world *world = *state;
     for (int i = 0; i < 6; i++) {
