@@ -29,6 +29,7 @@ class Request:
     host: str
     conditional: bool
     encryption: tuple[str | None, str | None]  # its kind and key
+    session_token: str | None
 
 
 class Refusal(Exception):
@@ -159,7 +160,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if bucket != NAME:
             raise Refusal(404, "NoSuchBucket")
         request = Request(self.command, key, access_key, host, self.headers["if-none-match"] == "*",
-                          (self.headers["x-amz-server-side-encryption"], self.headers["x-amz-server-side-encryption-aws-kms-key-id"]))
+                          (self.headers["x-amz-server-side-encryption"], self.headers["x-amz-server-side-encryption-aws-kms-key-id"]),
+                          self.headers["x-amz-security-token"])
         self.server.before(request)
         with self.server.mutex:
             if self.command == "POST" and query == {"delete": ""}:

@@ -328,6 +328,7 @@ static enum status http_error(struct s3_client *self, long http, struct err *err
         .of_listing = strchr(self->request->target, '?') != NULL,
         .of_unencrypted_upload = is_put(self) && config->values[S3_SSE] == NULL,
         .renewal = config->file != NULL ? "go into the --s3-config file" : NULL};
+    if (config->values[S3_SOURCE] != NULL) { error.renewal = "come from the container's endpoint"; }
     if (config->values[S3_PROCESS] != NULL) { error.renewal = "come from the credential_process"; }
     struct err stale = {0};
     s3_xml_error(buf_slice(self->response), error.code);

@@ -28,6 +28,7 @@ static const struct {
     [S3_SECRET_KEY] = {"AWS_SECRET_ACCESS_KEY", NULL, true},
     [S3_SESSION_TOKEN] = {"AWS_SESSION_TOKEN", NULL, false},
     [S3_PROCESS] = {"LIGHTCONE_S3_CREDENTIAL_PROCESS", NULL, false},
+    [S3_SOURCE] = {"LIGHTCONE_S3_CREDENTIAL_SOURCE", NULL, false},
     [S3_SERVICE_ENDPOINT] = {"AWS_ENDPOINT_URL_S3", NULL, false},
     [S3_SSE] = {"LIGHTCONE_S3_SSE", NULL, false},
     [S3_SSE_KEY] = {"LIGHTCONE_S3_SSE_KMS_KEY_ID", NULL, false},
@@ -94,6 +95,24 @@ static const char *take_line(void *ctx, char *line) {
     return "unknown setting";
 }
 
+static bool has_provider(char *const *values) {
+    return values[S3_PROCESS] != NULL || values[S3_SOURCE] != NULL;
+}
+
+// A file has to ask for the container's credentials, since its endpoint may belong to someone else.
+static enum status choose_source(bool has_file, char **values, struct err *err) {
+    const char *url = getenv(S3_CONTAINER_VARIABLE);
+    if (!has_file && !has_provider(values) && values[S3_ACCESS_KEY] == NULL &&
+        values[S3_SECRET_KEY] == NULL && url != NULL && url[0] != '\0') {
+        set(values, S3_SOURCE, "container");
+    }
+    if (values[S3_SOURCE] == NULL || strcmp(values[S3_SOURCE], "container") == 0) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "LIGHTCONE_S3_CREDENTIAL_SOURCE: expected container");
+}
+
 static enum status read_values(const char *file, char **values, struct err *err) {
     for (size_t i = 0; i < S3_SETTING_COUNT; i++) {
         set(values, i, settings[i].fallback);
@@ -104,16 +123,19 @@ static enum status read_values(const char *file, char **values, struct err *err)
         err_wrap(err, "--s3-config");
         return st;
     }
+    if (choose_source(file != NULL, values, err) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
     // AWS gives it precedence, but that would move the backups of earlier releases.
     if (values[S3_ENDPOINT] == NULL) { set(values, S3_ENDPOINT, values[S3_SERVICE_ENDPOINT]); }
     for (size_t i = 0; i < S3_SETTING_COUNT; i++) {
         const bool is_key = i == S3_ACCESS_KEY || i == S3_SECRET_KEY;
-        if (settings[i].required && values[i] == NULL && !(is_key && values[S3_PROCESS] != NULL)) {
+        if (settings[i].required && values[i] == NULL && !(is_key && has_provider(values))) {
             return err_set(
                 err, STATUS_INVALID_ARGUMENT,
                 "s3:// requires %s%s, in the --s3-config file or, without that option, in the "
                 "environment",
-                settings[i].name, is_key ? " or LIGHTCONE_S3_CREDENTIAL_PROCESS" : "");
+                settings[i].name,
+                is_key ? ", LIGHTCONE_S3_CREDENTIAL_PROCESS or LIGHTCONE_S3_CREDENTIAL_SOURCE"
+                       : "");
         }
     }
     char *url = values[S3_ENDPOINT];
@@ -231,11 +253,11 @@ static void adopt(struct s3_config *self, char **values) {
     }
 }
 
-static enum status ask_process(struct s3_config *self, const char *refused, struct err *err) {
+static enum status ask_provider(struct s3_config *self, const char *refused, struct err *err) {
     char *values[S3_SETTING_COUNT] = {0};
     struct s3_credentials fresh = {self->serial, NULL};
-    const enum status st = s3_process_credentials(self->values[S3_PROCESS],
-                                                  self->values[S3_ENDPOINT], &fresh, refused, err);
+    const enum status st = s3_provider_credentials(self->values[S3_PROCESS],
+                                                   self->values[S3_ENDPOINT], &fresh, refused, err);
     if (fresh.json != NULL) {
         set(values, S3_ACCESS_KEY, json_text_member(fresh.json, "AccessKeyId"));
         set(values, S3_SECRET_KEY, json_text_member(fresh.json, "SecretAccessKey"));
@@ -253,16 +275,16 @@ static enum status ask_process(struct s3_config *self, const char *refused, stru
 }
 
 enum status s3_config_renew(struct s3_config *self, const char *refused, struct err *err) {
-    if (self->values[S3_PROCESS] != NULL) { return ask_process(self, refused, err); }
+    if (has_provider(self->values)) { return ask_provider(self, refused, err); }
     if (self->file == NULL) { return STATUS_OK; }
     char *values[S3_SETTING_COUNT] = {0};
     (void)pthread_mutex_lock(&self->mutex);
     enum status st = read_values(self->file, values, err);
     if (st == STATUS_OK &&
-        (!is_same(values[S3_ENDPOINT], self->values[S3_ENDPOINT]) || values[S3_PROCESS] != NULL)) {
+        (!is_same(values[S3_ENDPOINT], self->values[S3_ENDPOINT]) || has_provider(values))) {
         st = err_set(err, STATUS_FAILED_PRECONDITION,
                      "--s3-config now names %s: restart the command",
-                     values[S3_PROCESS] != NULL ? "a credential_process" : "another endpoint");
+                     has_provider(values) ? "a credential provider" : "another endpoint");
     }
     if (st == STATUS_OK) { adopt(self, values); }
     (void)pthread_mutex_unlock(&self->mutex);
@@ -287,7 +309,7 @@ enum status s3_config_read(const char *file, struct slice bucket, struct s3_conf
     enum status st = read_values(file, out->values, err);
     if (st == STATUS_OK) { st = set_address(out, bucket, err); }
     if (st == STATUS_OK) { st = check_values(out, err); }
-    return st == STATUS_OK && out->values[S3_PROCESS] != NULL ? ask_process(out, NULL, err) : st;
+    return st == STATUS_OK && has_provider(out->values) ? ask_provider(out, NULL, err) : st;
 }
 
 void s3_config_deinit(struct s3_config *self) {

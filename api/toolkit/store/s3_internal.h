@@ -15,23 +15,27 @@
 
 #define S3_SECOND_NS UINT64_C(1000000000)
 
-// --- Credentials from a program, in the format of AWS's `credential_process`.
-// Invariants: all stores share one cache, so the program runs once at a time. Nobody waits for it
-//             while usable credentials exist, except the thread that runs it.
+// --- Credentials from a provider: a `credential_process`, or the container's endpoint.
+// Invariants: all stores share one cache, so the provider is asked once at a time. Nobody waits for
+//             it while usable credentials exist, except the thread that asks it.
 // Ownership:  the caller releases the result.
 // Thread:     any; a call may block for 15 s.
 
 struct s3_credentials {
-    uint64_t serial;  // grows with each valid output of the program; 0 = none
-    json_t *json;
+    uint64_t serial;  // grows with each valid output of the provider; 0 = none
+    json_t *json;     // in the format of a `credential_process`
 };
 
-// Sets *latest to the program's last valid output, if that has a higher serial number. `refused` is
+// Sets *latest to the provider's last valid output, if that has a higher serial number. `refused` is
 // an access key that S3 has just rejected, or NULL. An error describes the last run, even if older
-// credentials exist.
-NODISCARD enum status s3_process_credentials(const char *command, const char *endpoint,
-                                             struct s3_credentials *latest, const char *refused,
-                                             struct err *err);
+// credentials exist. A NULL `command` stands for the container's endpoint.
+NODISCARD enum status s3_provider_credentials(const char *command, const char *endpoint,
+                                              struct s3_credentials *latest, const char *refused,
+                                              struct err *err);
+
+#define S3_CONTAINER_VARIABLE "AWS_CONTAINER_CREDENTIALS_FULL_URI"
+// Appends the response of the container's endpoint. An error quotes neither it nor the token.
+NODISCARD enum status s3_container_get(struct buf *out, struct err *err);
 
 // --- The address of a bucket, its credentials and the settings for transfers.
 // Invariants: there is no default endpoint, and the address never changes. No message shows the
@@ -45,6 +49,7 @@ enum s3_setting {
     S3_SECRET_KEY,
     S3_SESSION_TOKEN,
     S3_PROCESS,
+    S3_SOURCE,  // "container"; S3_PROCESS takes precedence
     S3_SERVICE_ENDPOINT,
     S3_SSE,
     S3_SSE_KEY,
@@ -71,7 +76,7 @@ struct s3_config {
     char *file;          // that has the credentials; NULL = they are not in a regular file
     const char *ca_file;
     pthread_mutex_t mutex;
-    _Atomic uint64_t serial;  // of the credentials from the process
+    _Atomic uint64_t serial;  // of the credentials from the provider
     uint64_t generation;      // counts the changes of the credentials and the region
 };
 
@@ -80,7 +85,7 @@ NODISCARD enum status s3_config_read(const char *file, struct slice bucket, stru
                                      struct err *err);
 void s3_config_deinit(struct s3_config *self);
 
-// Reads the credentials again, from their file or process. Keeps the old ones, and says why, if
+// Reads the credentials again, from their file or provider. Keeps the old ones, and says why, if
 // that fails or the file now names another endpoint. `refused` is as above.
 NODISCARD enum status s3_config_renew(struct s3_config *self, const char *refused, struct err *err);
 

@@ -81,6 +81,7 @@ cluster_suite(
             "SurvivalTest.test_rows_larger_than_one_read",
         ],
         "s3_protocol_test": [
+            "ContainerTest.test_they_are_renewed_with_the_new_token_and_outlast_a_failure",
             "CredentialsTest.test_follow_outlasts_a_refusal_that_new_credentials_would_not_end",
             "CredentialsTest.test_follow_uses_a_renewed_file",
             "CredentialsTest.test_refused_credentials_do_not_replace_the_base_backup",

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """How backups talk to S3: credentials, addresses, errors, locks and parallel transfers, against a mock that the cases control."""
+import http.server
 import json
 import random
 import signal
@@ -247,6 +248,77 @@ class CredentialsTest(MockCase):
         self.write_config("old")
         self.refused('create $KS --to "$TO" --s3-config config', "another endpoint")
         self.assertEqual(seen, {"old"})
+
+
+class Agent(http.server.BaseHTTPRequestHandler):
+    """Stands in for the agent of EKS Pod Identity, on loopback. The token is the access key that it hands out."""
+
+    def do_GET(self):
+        key = self.headers["Authorization"]
+        self.server.tokens.append(key)
+        expires = time.strftime("%FT%TZ", time.gmtime(time.time() + self.server.lifetime_s))
+        fields = dict(AccessKeyId=key, SecretAccessKey=f"{key}/+secret", Token=f"session-{key}", Expiration=expires)
+        status, body = self.server.answer or (200, json.dumps(fields))
+        self.send_response(status)
+        self.send_header("Location", "/elsewhere")
+        self.end_headers()
+        self.wfile.write(body.encode())
+
+    def log_message(self, *arguments):
+        pass
+
+
+class ContainerTest(MockCase):
+    def setUp(self):
+        super().setUp()
+        self.agent = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Agent))
+        self.agent.tokens, self.agent.answer, self.agent.lifetime_s = [], None, 3600
+        threading.Thread(target=self.agent.serve_forever).start()
+        self.addCleanup(self.agent.shutdown)
+        self.used = []
+        self.bucket.before = lambda request: self.used.append((request.access_key, request.session_token))
+        self.keys = {name: self.environment.pop(name) for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")}
+        self.environment.update(AWS_CONTAINER_CREDENTIALS_FULL_URI=f"http://127.0.0.1:{self.agent.server_port}/v1/credentials",
+                                AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE="token", AWS_CONTAINER_AUTHORIZATION_TOKEN="variable")
+        (self.folder / "token").write_text("role\n")
+
+    def test_they_apply_without_keys_and_to_a_file_only_on_request(self):
+        self.create()
+        self.assertEqual((self.agent.tokens, set(self.used)), (["role"], {("role", "session-role")}))
+        (self.folder / "config").write_text(f"AWS_ENDPOINT_URL={self.environment['AWS_ENDPOINT_URL']}\n")
+        self.refused('list "$TO" --s3-config config', "or LIGHTCONE_S3_CREDENTIAL_SOURCE")
+        self.environment.update(self.keys)
+        self.ask('list "$TO"')
+        self.assertEqual((self.agent.tokens, self.used[-1]), (["role"], ("user", None)))
+        del self.environment["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"]
+        self.sh("echo LIGHTCONE_S3_CREDENTIAL_SOURCE=container >>config")
+        self.ask('list "$TO" --s3-config config')
+        self.assertEqual(self.used[-1], ("variable", "session-variable"))
+
+    def test_they_are_renewed_with_the_new_token_and_outlast_a_failure(self):
+        self.agent.lifetime_s = 4
+        self.follow()
+        self.sh("echo new >next; mv next token")
+        wait(lambda: ("new", "session-new") in self.used, 60, "the renewal")
+        self.agent.answer = 500, ""
+        asked = len(self.agent.tokens)
+        wait(lambda: len(self.agent.tokens) > asked, 60, "the failure")
+        self.await_segments(2)
+        self.assertNotIn("retrying", self.errors())
+
+    def test_failures_are_named(self):
+        for answer, says in (((401, "hidden"), "HTTP 401"), ((302, ""), "HTTP 302"), ((200, "hidden"), "must be JSON"),
+                             ((200, "x" * 70000), "too long")):
+            self.agent.answer = answer
+            self.refused('list "$TO"', f"(?s)\\A(?!.*hidden).*container credentials: .*{says}")
+        self.sh("echo second >>token")
+        self.refused('list "$TO"', "expected a single line")
+        # The host is still the stand-in's. Only the scheme is wrong.
+        self.environment["AWS_CONTAINER_CREDENTIALS_FULL_URI"] = f"ftp://127.0.0.1:{self.agent.server_port}/"
+        self.refused('list "$TO"', "expected an https URL")
+        self.environment["LIGHTCONE_S3_CREDENTIAL_SOURCE"] = "other"
+        self.refused('list "$TO"', "expected container")
+        self.assertEqual((len(self.agent.tokens), self.used), (4, []))
 
 
 class ProcessTest(MockCase):

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs a `credential_process`, and caches its credentials for all stores of this process.
+// Asks a provider, and caches its credentials for all stores of this process.
 #include "api/toolkit/base/json_text.h"
 #include "api/toolkit/base/moment.h"
 #include "api/toolkit/base/program.h"
@@ -16,7 +16,7 @@ enum { OUTPUT_SIZE_MAX = 64 << 10, EARLY_S = 300, RETRY_S = 10 };
 static struct {
     pthread_mutex_t mutex;
     pthread_cond_t finished;
-    char *command;  // with `endpoint`, those of the first store
+    char *command;  // with `endpoint`, those of the first store; "" = the container's
     char *endpoint;
     bool is_running;
     json_t *credentials;  // may be NULL
@@ -29,12 +29,14 @@ static struct {
 // --- One run
 
 // Finds when to renew them. The messages quote nothing, because the output holds secrets.
-static enum status check(const json_t *credentials, uint64_t *out_due_ns, struct err *err) {
-    if (json_integer_value(json_object_get(credentials, "Version")) != 1 ||
+static enum status check(const json_t *credentials, bool is_process, uint64_t *out_due_ns,
+                         struct err *err) {
+    if ((is_process && json_integer_value(json_object_get(credentials, "Version")) != 1) ||
         json_text_member(credentials, "AccessKeyId")[0] == '\0' ||
         json_text_member(credentials, "SecretAccessKey")[0] == '\0') {
-        return err_set(err, STATUS_IO,
-                       "it must print JSON with \"Version\": 1, AccessKeyId and SecretAccessKey");
+        return err_set(err, STATUS_IO, "%s AccessKeyId and SecretAccessKey",
+                       is_process ? "it must print JSON with \"Version\": 1,"
+                                  : "the response must be JSON with");
     }
     const char *expiration = json_text_member(credentials, "Expiration");
     struct hlc_ts expires = HLC_ZERO;
@@ -54,10 +56,16 @@ static enum status check(const json_t *credentials, uint64_t *out_due_ns, struct
 static json_t *fetch(const char *command, uint64_t *out_due_ns, struct err *err) {
     struct buf output;
     buf_init(&output, OUTPUT_SIZE_MAX);
-    const enum status st = program_run(command, &output, err);
+    const enum status st =
+        command != NULL ? program_run(command, &output, err) : s3_container_get(&output, err);
     json_t *credentials = json_loadb((const char *)output.data, output.size, 0, NULL);
     buf_deinit(&output);
-    if (st == STATUS_OK && check(credentials, out_due_ns, err) == STATUS_OK) { return credentials; }
+    if (command == NULL) {
+        (void)json_object_set(credentials, "SessionToken", json_object_get(credentials, "Token"));
+    }
+    if (st == STATUS_OK && check(credentials, command != NULL, out_due_ns, err) == STATUS_OK) {
+        return credentials;
+    }
     *out_due_ns = system_time_ns(CLOCK_MONOTONIC) + RETRY_S * S3_SECOND_NS;
     json_decref(credentials);
     return NULL;
@@ -96,15 +104,15 @@ static bool claim(const char *command, const char *endpoint) {
     return strcmp(cache.command, command) == 0 && strcmp(cache.endpoint, endpoint) == 0;
 }
 
-enum status s3_process_credentials(const char *command, const char *endpoint,
-                                   struct s3_credentials *latest, const char *refused,
-                                   struct err *err) {
+enum status s3_provider_credentials(const char *command, const char *endpoint,
+                                    struct s3_credentials *latest, const char *refused,
+                                    struct err *err) {
     (void)pthread_mutex_lock(&cache.mutex);
-    if (!claim(command, endpoint)) {
+    if (!claim(command != NULL ? command : "", endpoint)) {
         (void)pthread_mutex_unlock(&cache.mutex);
-        return err_set(err, STATUS_UNAUTHENTICATED,
-                       "--s3-config now names another endpoint or credential_process: restart the "
-                       "command");
+        return err_set(
+            err, STATUS_UNAUTHENTICATED,
+            "--s3-config now names another endpoint or credential provider: restart the command");
     }
     while (cache.is_running && (cache.credentials == NULL || is_refused(refused))) {
         (void)pthread_cond_wait(&cache.finished, &cache.mutex);
@@ -121,7 +129,9 @@ enum status s3_process_credentials(const char *command, const char *endpoint,
     }
     const enum status st = cache.failure.status;
     if (st != STATUS_OK) {
-        (void)err_set(err, st, "credential_process: %s", cache.failure.message);
+        (void)err_set(err, st, "%s: %s",
+                      command != NULL ? "credential_process" : "container credentials",
+                      cache.failure.message);
     }
     (void)pthread_mutex_unlock(&cache.mutex);
     return st;
