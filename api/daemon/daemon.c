@@ -322,6 +322,35 @@ static enum status check_listen(const struct daemon_options *options, struct err
     return st;
 }
 
+static bool is_exposed(const char *listen) {
+    struct transport_address address;
+    return listen != NULL && transport_address_parse(listen, &address) == STATUS_OK &&
+           !is_loopback_name(address.host);
+}
+
+// Without TLS, whoever reaches the port is an administrator anyway. A member of a cluster from before
+// version 14 only warns, because an upgrade must not stop it.
+static enum status check_grpc(const struct daemon *self, const struct daemon_options *options,
+                              struct err *err) {
+    const char *listen = is_exposed(options->rpc_listen) ? options->rpc_listen
+                                                         : options->etcd.listen[ETCD_PORT_GRPC];
+    if (!rpc_library_is_vulnerable() || !self->has_tls || !is_exposed(listen)) { return STATUS_OK; }
+    struct join_cluster cluster;
+    if (options->allows_vulnerable_grpc || (node_stored_cluster(self->node, &cluster) &&
+                                            cluster.founded_version < CLUSTER_VERSION_14)) {
+        LOG_WARN(
+            "daemon.grpc_vulnerable", LOG_STR("address", listen),
+            LOG_STR("hint",
+                    "keep this port on a private network, or install the amd64 tarball or image"));
+        return STATUS_OK;
+    }
+    return err_set(
+        err, STATUS_FAILED_PRECONDITION,
+        "this build's gRPC lets unauthenticated clients crash the node: install the amd64 tarball or image, or set "
+        "allow_vulnerable_grpc: true if only trusted hosts can reach %.60s",
+        listen);
+}
+
 static enum status start_server(struct daemon *self, const struct daemon_options *options,
                                 struct err *err) {
     struct rpc_config config = {
@@ -427,6 +456,7 @@ enum status daemon_start(const struct daemon_options *options, struct daemon **o
     listeners_collect(&self->listeners, LISTENER_OTHER);
     if (st == STATUS_OK) { st = node_create(&node, &self->node, err); }
     listeners_collect(&self->listeners, LISTENER_PEER);
+    if (st == STATUS_OK) { st = check_grpc(self, options, err); }
     if (st == STATUS_OK) { st = start_server(self, options, err); }
     if (st == STATUS_OK) {
         check_hooks(self);

@@ -26,6 +26,7 @@ struct daemon_options {
     struct etcd_settings etcd;  // borrowed until daemon_stop
     bool dev;
     bool shares_fairly;
+    bool allows_vulnerable_grpc;
     struct retained_log *retained_log;  // NULL = none; borrowed until daemon_stop
     const struct node_config *config;   // for Admin.NodeInspect; optional
 };

@@ -155,6 +155,7 @@ static void options_from(const struct node_config *config, struct daemon_options
                  .progress_ms = config->etcd_progress_ms,
                  .txn_ops_max = config->etcd_max_txn_ops},
         .dev = config->dev,
+        .allows_vulnerable_grpc = config->allow_vulnerable_grpc,
         .shares_fairly = config->admission_fair_sharing,
         .commit_size_max = config->max_commit_bytes,
         .node =

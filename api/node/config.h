@@ -49,6 +49,7 @@ struct node_config {
     int32_t latitude_microdegrees;
     int32_t longitude_microdegrees;
     bool insecure;
+    bool allow_vulnerable_grpc;
     char tls_dir[NODE_CONFIG_PATH_SIZE_MAX];
     bool tls_plain_peers;
     char audit_file[NODE_CONFIG_PATH_SIZE_MAX];

@@ -78,6 +78,9 @@ const struct config__setting CONFIG__SETTINGS[] = {
      .help = "The node's longitude, with at most six decimals."},
     {SETTING(CONFIG__FLAG, "insecure", insecure, 0, 1),
      .help = "Allows plaintext connections on non-loopback addresses."},
+    {SETTING(CONFIG__FLAG, "allow_vulnerable_grpc", allow_vulnerable_grpc, 0, 1),
+     .help = "Allows a gRPC version with [known vulnerabilities](../how-to/install.md#libraries) "
+             "on non-loopback addresses."},
     {TEXT(CONFIG__PATH, "tls.dir", tls_dir), .optional = true, .reloadable = true,
      .help = "Directory with `ca.crt`, `node.crt` and `node.key`. Enables TLS and access "
              "control. Turning TLS on or off requires a restart."},

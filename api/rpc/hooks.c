@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -75,4 +76,11 @@ struct rpc_hooks rpc_hooks_test(const struct rpc_server *server) {
     grpc_server_destroy(core);
     grpc_completion_queue_destroy(queue);
     return hooks;
+}
+
+// gRPC 1.60, whose core has version 37, is the first with both the fixes to its HPACK parser
+// (CVE-2023-1428, CVE-2023-33953) and limits on rapid resets (CVE-2023-44487).
+bool rpc_library_is_vulnerable(void) {
+    enum { CORE_VERSION_MIN = 37 };
+    return strtol(grpc_version_string(), NULL, 10) < CORE_VERSION_MIN;
 }

@@ -72,3 +72,6 @@ struct rpc_hooks {
 };
 
 struct rpc_hooks rpc_hooks_test(const struct rpc_server *server);
+
+// Any thread: returns whether the loaded gRPC has known holes that need no authentication.
+bool rpc_library_is_vulnerable(void);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """TLS at both ports of real nodes: wrong files, wrong peers, reloads, the change-over and the exchange of the CA."""
 import contextlib
+import itertools
 import os
 import pathlib
 import re
@@ -13,7 +14,7 @@ import unittest
 
 import grpc
 
-from cluster import channel, free_ports, get, put, run_daemon, wait
+from cluster import LIGHTCONED, Cluster, channel, free_ports, get, put, run_daemon, wait
 from load import Load
 from log_lines import line, lines
 from scrape import series
@@ -126,6 +127,28 @@ class FilesTest(unittest.TestCase):
         wide = ["listen.peer=0.0.0.0:0", "advertise.peer=127.0.0.1:1"]
         self.assertIn("needs insecure", self.refused(*wide, f"tls.dir={self.pki.node('n1')}", "tls.plain_peers=true"))
         self.assertIn("tls.plain_peers: needs tls.dir", self.refused("tls.plain_peers=true"))
+
+    def test_a_vulnerable_grpc_serves_a_network_only_on_request_or_after_an_upgrade(self):
+        isolated = ["unshare", "--net", "--map-root-user", "sh", "-ec", 'ip link set lo up; exec "$@"', "-"]
+        if subprocess.run([*isolated, "true"], capture_output=True, check=False).returncode != 0:
+            self.skipTest("network namespaces are unavailable")
+        is_vulnerable = int(re.findall(r"libgrpc\.so\.(\d+)", subprocess.check_output(["ldd", LIGHTCONED], text=True))[0]) < 37
+        wide = ["listen.rpc=0.0.0.0:7401", "advertise.rpc=127.0.0.1:7401"]
+        etcd = ["listen.etcd=0.0.0.0:2379", "advertise.etcd=127.0.0.1:2379"]
+
+        def start(*sets, data=self.path / "data"):
+            words = [f"--set={item}" for item in (f"data_dir={data}", f"tls.dir={self.pki.node('n1')}", *sets)]
+            with subprocess.Popen([*isolated, LIGHTCONED, *words], stderr=subprocess.PIPE, text=True) as process:
+                text = "".join(itertools.takewhile(lambda it: "daemon.rpc.listening" not in it, process.stderr))
+                process.terminate()
+            return "refuses" if "set allow_vulnerable_grpc" in text else "warns" if "daemon.grpc_vulnerable" in text else text and "starts"
+
+        def member(version):
+            cluster = self.enterContext(Cluster(1, extra=f"dev_max_cluster_version: {version}")).found()
+            cluster.nodes[0].stop()
+            return cluster.nodes[0].data
+        self.assertEqual([start(), start(*wide), start(*etcd), start(*wide, data=member(14)), start(*wide, "allow_vulnerable_grpc=true"),
+                          start(*wide, data=member(13))], ["starts", *["refuses"] * 3, *["warns"] * 2] if is_vulnerable else ["starts"] * 6)
 
     def test_a_wrong_setting_on_the_command_line_is_named(self):
         for item, reason in (("tls", "is not KEY=VALUE"), ("tls.folder=x", 'unknown key "tls.folder"'), ("join=a:1,b", '--set join: "b"'),

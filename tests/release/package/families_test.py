@@ -60,7 +60,8 @@ class Families(unittest.TestCase):
             for old, new in (("$(POD)", pod), ("$(HOST)", f"host-of-{pod}"), ("$(NAMESPACE)", "db"), ("/var/lib/lightcone", pod),
                              ("/etc/lightcone/tls", "certs/any")):
                 line = line.replace(old, new)
-            self.addCleanup(self.enterContext(subprocess.Popen([*enter, LIGHTCONED, *line.split(), "--set=log.level=warn"], **self.options)).kill)
+            line += " --set=log.level=warn --set=allow_vulnerable_grpc=true"  # unlike the image, this build may have Debian's gRPC
+            self.addCleanup(self.enterContext(subprocess.Popen([*enter, LIGHTCONED, *line.split()], **self.options)).kill)
         admin = [*self.host(versions, sysctl)[1], LIGHTCONE, "--certs=certs/root", "--timeout=1m", "--address"]
         run(*admin, f"lightcone-0.{SERVICE}:7401", *"cluster init --replicas 3".split(), **self.options)
         for line in "cluster status --wait-healthy", "keyspace create shop --replicas 3", "kv put shop key value":

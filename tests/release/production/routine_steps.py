@@ -63,7 +63,8 @@ def deploy(site: Deployment) -> None:
     for host in site.hosts:
         site.cli(f"cert node {host.name} --host {host.address}")
         (host.path / "etc/lightcone/node.yaml").write_text(
-            guide(site, host, "/etc/lightcone/node.yaml") + f"listen.etcd: {host.nodes[0].etcd}\nregion: {host.region}\nzone: {host.region}-a\n")
+            guide(site, host, "/etc/lightcone/node.yaml") + f"listen.etcd: {host.nodes[0].etcd}\nregion: {host.region}\nzone: {host.region}-a\n"
+            "allow_vulnerable_grpc: true\n")  # the Debian package has Debian's gRPC
     install_certificates(site)
     site.shell("cat >/etc/lightcone/backup.env", f"LIGHTCONE_ADDRESS={site.addresses}\nLIGHTCONE_CERTS=/etc/lightcone/tls/backup\n")
     # The units let a forbidden system call fail quietly. On one node it is fatal, so that the test notices it.
