@@ -20,7 +20,7 @@ filegroup(
 
 filegroup(
     name = "kubernetes_files",
-    srcs = glob(["kubernetes/*"]) + ["container/Containerfile"],
+    srcs = glob(["kubernetes/*"]),
     visibility = ["//tests:__subpackages__"],
 )
 

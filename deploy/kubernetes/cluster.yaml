@@ -37,6 +37,34 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: node}
 ---
+# Admits only the traffic below to all Lightcone pods. It needs a network plugin that enforces policies.
+# Applications are selected by namespace, because anyone who can create a pod can choose its labels.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: lightcone
+  labels: {app.kubernetes.io/name: lightcone}
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: lightcone}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 7400}]
+      from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: node}
+    - ports: [{port: 7401}]
+      from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: lightcone}
+        - namespaceSelector:
+            matchLabels: {lightcone-client: "true"}
+    # Metrics need no credentials. The kubelet's probes are always admitted.
+    - ports: [{port: 7399}]
+      from:
+        - namespaceSelector:
+            matchLabels: {lightcone-monitoring: "true"}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

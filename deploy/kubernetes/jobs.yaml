@@ -1,6 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # Runs the backups, ledgers, outbox senders and change feeds of `lightcone job create`.
-# It needs the secrets lightcone-root and lightcone-jobs: see docs/how-to/jobs.md.
+# It needs the secrets lightcone-runner and lightcone-jobs: see docs/how-to/kubernetes.md.
+# Bind a cloud role to this account, so that the nodes do not get it too. It has no permissions in Kubernetes.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: lightcone-jobs
+  labels: {app.kubernetes.io/name: lightcone}
+automountServiceAccountToken: false
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -19,6 +27,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: jobs}
+      serviceAccountName: lightcone-jobs
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -49,6 +58,6 @@ spec:
             - {name: secrets, mountPath: /etc/lightcone/jobs, readOnly: true}
       volumes:
         - name: certs
-          secret: {secretName: lightcone-root, defaultMode: 288} # 0440
+          secret: {secretName: lightcone-runner, defaultMode: 288} # 0440
         - name: secrets
           secret: {secretName: lightcone-jobs, defaultMode: 288}

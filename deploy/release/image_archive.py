@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Packs a directory as an OCI image with the settings of the Containerfile.
+"""Packs a directory as an OCI image.
 
 Like `docker save`, it adds the manifest.json that Docker's classic image store needs. That file allows only one architecture.
 
@@ -10,7 +10,6 @@ import hashlib
 import io
 import json
 import os
-import re
 import sys
 import tarfile
 import time
@@ -24,12 +23,10 @@ TYPE = "application/vnd.oci.image."
 
 
 def settings(version: str) -> Json:
-    text = (Path(__file__).parents[1] / "container/Containerfile").read_text().replace("${VERSION}", version)
-    lines = dict(re.findall(r"(?m)^([A-Z]+) (.*)", text))
-    return {"User": lines["USER"], "Entrypoint": json.loads(lines["ENTRYPOINT"]), "Cmd": json.loads(lines["CMD"]),
-            "Env": ["PATH=/usr/local/bin:/usr/bin"], "Volumes": {lines["VOLUME"]: {}},
-            "ExposedPorts": {f"{port}/tcp": {} for port in lines["EXPOSE"].split()},
-            "Labels": dict(label.split("=") for label in lines["LABEL"].split())}
+    labels = {"title": "Lightcone", "version": version, "licenses": "Apache-2.0"}
+    return {"User": "7400:7400", "Entrypoint": ["lightconed"], "Cmd": ["--help"], "Env": ["PATH=/usr/local/bin:/usr/bin"],
+            "Volumes": {"/var/lib/lightcone": {}}, "ExposedPorts": {f"{port}/tcp": {} for port in (7399, 7400, 7401)},
+            "Labels": {f"org.opencontainers.image.{name}": value for name, value in labels.items()}}
 
 
 def make_layer(top: Path, user: int) -> bytes:

@@ -97,15 +97,6 @@ cluster_test(
 )
 
 cluster_test(
-    name = "kubernetes_test",
-    data = KUBERNETES,
-    tags = [
-        "external",
-        "full",
-    ],
-)
-
-cluster_test(
     name = "symbols_test",
     data = [
         ":fixtures",
@@ -170,6 +161,16 @@ cluster_test(
 )
 
 # These need the output of `deploy/package --all`.
+cluster_test(
+    name = "kubernetes_test",
+    data = KUBERNETES,
+    tags = [
+        "external",
+        "full",
+        "qualify",
+    ],
+)
+
 [cluster_test(
     name = name,
     data = [

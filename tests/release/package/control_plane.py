@@ -17,7 +17,7 @@ sys.path.append(str(CHECKOUT / "tests/cluster/etcd"))
 from etcd_servers import RealEtcd  # noqa: E402
 from kube_programs import ApiServer, ControllerManager, programs  # noqa: E402
 
-GROUPS = {"statefulsets": "apis/apps", "poddisruptionbudgets": "apis/policy"}
+GROUPS = {"statefulsets": "apis/apps", "deployments": "apis/apps", "poddisruptionbudgets": "apis/policy"}
 RESTRICTED = {f"pod-security.kubernetes.io/{mode}": "restricted" for mode in ("enforce", "warn")}
 # Hands `sleep` and `kubectl exec` to the test, which answers with an exit code.
 HOOKS = """exec 3>&1

@@ -11,7 +11,7 @@ import packages
 from image import Image
 from kubelet import Kubernetes
 from packages import OBSTACLE, VERSION
-from programs import CHECKOUT, PATIENCE_S, documented, run, until
+from programs import PATIENCE_S, documented, run, until
 
 ROWS = {f"{i:04}": f"value {i}" for i in range(1000)}
 
@@ -22,7 +22,7 @@ class Pods(unittest.TestCase):
         if OBSTACLE:
             raise unittest.SkipTest(OBSTACLE)
         work = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="lightcone-pods-")))
-        cls.image = Image(CHECKOUT / "deploy/container/Containerfile", packages.folder(), work / "image")
+        cls.image = Image(packages.made("*-image-amd64.tar"), VERSION, work / "image")
         cls.cluster = Kubernetes({f"lightcone:{VERSION}": cls.image}, work)
         cls.addClassCleanup(cls.cluster.close)
 
@@ -43,8 +43,9 @@ class Pods(unittest.TestCase):
     def test_1_the_image_runs_the_node_as_its_own_user(self):
         self.assertIn("--set", self.image.run())
         self.assertEqual(self.image.run("--version"), f"lightconed {VERSION}\n")
-        volume = (self.image.path / self.image.settings["VOLUME"].lstrip("/")).stat()
-        self.assertEqual((self.image.settings["USER"], volume.st_uid, volume.st_gid), ("7400:7400", 7400, 7400))
+        self.assertEqual(list(self.image.config["ExposedPorts"]), ["7399/tcp", "7400/tcp", "7401/tcp"])
+        (volume,) = ((self.image.path / it.lstrip("/")).stat() for it in self.image.config["Volumes"])
+        self.assertEqual((self.image.config["User"], volume.st_uid, volume.st_gid), ("7400:7400", 7400, 7400))
 
     def test_2_three_confined_pods_found_a_cluster(self):
         before, init = documented("bootstrap the cluster", "kubernetes").split("kubectl exec")
@@ -61,7 +62,7 @@ class Pods(unittest.TestCase):
         self.cluster.follow(rest)
         self.assertIn("3 of 3", self.lightcone("cluster", "status", "--wait-healthy"))
         self.assertRegex(run(*nodes[0].enter(), "cat", "/proc/1/status"), r"(?s)Name:\tlightconed.*Uid:\t7400\t.*CapBnd:\t0+\n.*NoNewPrivs:\t1")
-        self.assertIn("Read-only", run(*nodes[0].enter(), "touch", "/tmp/file", code=1))
+        self.assertIn("Read-only", run(*nodes[0].enter(), "mkdir", "/tmp/folder", code=1))
 
     def test_3_an_application_writes_through_the_service_with_its_secret(self):
         self.follow("a user for an application")
@@ -75,6 +76,21 @@ class Pods(unittest.TestCase):
         run(*app, "kv", "import", "shop", "-", input="key,value\n" + "".join(f"{key},{value}\n" for key, value in ROWS.items()))
         self.assertIn("PERMISSION_DENIED", run(*app, "--format", "json", "keyspace", "create", "more", code=1))
         self.check_rows("lightcone-2")
+
+    def test_3b_a_runner_starts_with_its_own_user(self):
+        (self.cluster.work / "job-files").mkdir()
+        (self.cluster.work / "job-files/s3.conf").write_text("LIGHTCONE_S3_CREDENTIAL_SOURCE=container\n")
+        self.follow("start the runners")
+        # No controller of this control plane creates a deployment's pods.
+        template = self.cluster.plane.objects("deployments")["lightcone-jobs"]["spec"]["template"]
+        self.cluster.plane.call("POST", "pods", {"metadata": {"name": "runner", **template["metadata"]}, "spec": template["spec"]})
+        self.cluster.reconcile()
+        self.lightcone("outbox", "topics", "create", "shop", "mail")
+        self.lightcone("job", "create", "outbox", "mail", "--keyspace", "shop", "--topic", "mail", "--to", "/dev/null")
+        until("the job", lambda: "job mail: starting" in self.cluster.pods["runner"].log())
+        runner = self.cluster.pods["runner"].enter()
+        self.assertIn("may not read", run(*runner, "lightcone", "kv", "get", "shop", "0001", code=1))
+        self.cluster.delete("runner")
 
     def test_4_the_nodes_take_a_swapped_secret_without_a_restart(self):
         nodes = [self.cluster.pods[name] for name in self.cluster.members()]

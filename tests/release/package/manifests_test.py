@@ -18,9 +18,14 @@ PODS = NODE, ADMIN, JOBS["spec"]["template"]
 (CONTAINER,) = NODE["spec"]["containers"]
 
 
+def secrets(pod):
+    names = {it["name"]: it["secret"]["secretName"] for it in pod["volumes"] if "secret" in it}
+    return {it["mountPath"]: names[it["name"]] for it in pod["containers"][0]["volumeMounts"] if it["name"] in names}
+
+
 class Manifests(unittest.TestCase):
     def test_each_selector_takes_the_nodes_and_not_the_administrators_pod(self):
-        selectors = [each["spec"]["selector"] for each in MANIFESTS.values() if each not in (ADMIN, JOBS)]
+        selectors = [each["spec"]["selector"] for each in MANIFESTS.values() if each["kind"] in ("Service", "PodDisruptionBudget", "StatefulSet")]
         selectors += [each["labelSelector"] for each in NODE["spec"]["topologySpreadConstraints"]]
         for selector in (each.get("matchLabels", each) for each in selectors):
             self.assertEqual([selects(selector, pod["metadata"]["labels"]) for pod in PODS], [True, False, False], selector)
@@ -28,7 +33,7 @@ class Manifests(unittest.TestCase):
     def test_the_runners_select_only_their_own_pods(self):
         self.assertEqual([selects(JOBS["spec"]["selector"]["matchLabels"], pod["metadata"]["labels"]) for pod in PODS], [False, False, True])
 
-    def test_the_services_and_the_image_name_the_ports_that_the_node_opens(self):
+    def test_the_services_name_the_ports_that_the_node_opens(self):
         ports = {each["name"]: each["containerPort"] for each in CONTAINER["ports"]}
         settings = dict(each.removeprefix("--set=").split("=") for each in CONTAINER["args"])
         self.assertEqual([settings[f"listen.{key}"] for key in ("peer", "rpc", "http")],
@@ -36,8 +41,26 @@ class Manifests(unittest.TestCase):
         for name in ("lightcone", SET["serviceName"]):
             for port in MANIFESTS["Service", name]["spec"]["ports"]:
                 self.assertEqual(port["port"], ports[port["targetPort"]])
-        exposed = re.search(r"EXPOSE (.*)", (CHECKOUT / "deploy/container/Containerfile").read_text())[1]
-        self.assertEqual([int(each) for each in exposed.split()], sorted(ports.values()))
+
+    def test_the_policy_admits_each_kind_of_pod_to_its_own_ports(self):
+        policy = MANIFESTS["NetworkPolicy", "lightcone"]["spec"]
+        names = {each["containerPort"]: each["name"] for each in CONTAINER["ports"]}
+
+        def admitted(pod=None, namespace=None):
+            """`pod` has the labels of a pod in this namespace, and `namespace` those of another namespace."""
+            labels = {"podSelector": pod or {}, "namespaceSelector": namespace or {}}
+            return [names[port["port"]] for rule in policy["ingress"] for port in rule["ports"]
+                    if any(all(selects(it["matchLabels"], labels[kind]) for kind, it in peer.items()) for peer in rule["from"])]
+        self.assertTrue(all(selects(policy["podSelector"]["matchLabels"], pod["metadata"]["labels"]) for pod in PODS))
+        self.assertEqual([admitted(pod["metadata"]["labels"]) for pod in PODS], [["peer", "rpc"], ["rpc"], ["rpc"]])
+        self.assertEqual(admitted({"app": "shop", "lightcone-client": "true"}), [])
+        documented = re.findall(r"kubectl label namespace \S+ (\S+)=(\S+)", (CHECKOUT / "docs/how-to/kubernetes.md").read_text())
+        self.assertEqual([admitted(namespace={name: value}) for name, value in documented], [["rpc"], ["metrics"]])
+
+    def test_only_the_runners_have_their_account_and_they_are_not_root(self):
+        self.assertIn(("ServiceAccount", "lightcone-jobs"), MANIFESTS)
+        self.assertEqual([pod["spec"].get("serviceAccountName") for pod in PODS], [None, None, "lightcone-jobs"])
+        self.assertEqual(["lightcone-root" in secrets(pod["spec"]).values() for pod in PODS], [False, True, False])
 
     def test_the_budget_leaves_a_majority(self):
         self.assertLess(2 * MANIFESTS["PodDisruptionBudget", "lightcone"]["spec"]["maxUnavailable"], SET["replicas"])
@@ -54,10 +77,7 @@ class Manifests(unittest.TestCase):
         self.assertLessEqual({next(it["value"] for it in container["env"] if it["name"] == "TMPDIR"), container["workingDir"]}, writable)
 
     def test_the_administrators_pod_has_the_files_of_the_jobs(self):
-        def secrets(pod):
-            names = {it["name"]: it["secret"]["secretName"] for it in pod["volumes"] if "secret" in it}
-            return {it["mountPath"]: names[it["name"]] for it in pod["containers"][0]["volumeMounts"] if it["name"] in names}
-        self.assertEqual(secrets(ADMIN["spec"]), secrets(JOBS["spec"]["template"]["spec"]))
+        self.assertEqual(secrets(ADMIN["spec"]), secrets(JOBS["spec"]["template"]["spec"]) | {"/certs": "lightcone-root"})
 
     # Regression: a rolling update deleted one pod while another was down.
     def test_kubernetes_restarts_no_pod_for_an_update(self):
@@ -69,5 +89,5 @@ class Manifests(unittest.TestCase):
         self.assertEqual({each.get("nodeTaintsPolicy") for each in spreads if each["whenUnsatisfiable"] == "DoNotSchedule"}, {"Honor"})
 
     def test_all_files_name_this_release(self):
-        for name in ("deploy/container/Containerfile", *CHECKOUT.glob("deploy/kubernetes/*.yaml"), "docs/how-to/kubernetes.md"):
-            self.assertEqual(set(re.findall(r"(?:lightcone:|VERSION=)(\d+\.[\d.]*\d)", (CHECKOUT / name).read_text())), {VERSION}, name)
+        for name in (*CHECKOUT.glob("deploy/kubernetes/*.yaml"), "docs/how-to/kubernetes.md"):
+            self.assertEqual(set(re.findall(r"lightcone[:-](\d+\.[\d.]*\d)", (CHECKOUT / name).read_text())), {VERSION}, name)
