@@ -28,7 +28,7 @@ struct needs {
     struct access_job_need *items;
     uint32_t count;
     uint32_t count_max;
-    enum access_backup backup;
+    struct access_job_kinds kinds;
 };
 
 static void add(struct needs *self, struct access_span span, enum access_use use) {
@@ -67,11 +67,12 @@ static void add_job(struct needs *self, const struct catalog *catalog,
     const struct catalog_keyspace *keyspace = catalog_job_keyspace(catalog, record);
     const bool is_backup = job->spec->kind == KIND(BACKUP);
     if (is_backup && catalog_job_keyspace_name(record).size == 0) {
-        self->backup = ACCESS_BACKUP_CLUSTER;
+        self->kinds.backup = self->kinds.cluster_backup = true;
         add_follower(self, (struct access_span){.keyspace = CATALOG_ALL_KEYSPACES});
     }
     if (keyspace == NULL) { return; }
-    if (is_backup && self->backup == ACCESS_BACKUP_NONE) { self->backup = ACCESS_BACKUP_KEYSPACE; }
+    self->kinds.backup |= is_backup;
+    self->kinds.ledger |= job->spec->kind == KIND(LEDGER);
     if (reads_all_keys(job)) {
         add_follower(self, (struct access_span){.keyspace = keyspace->id});
     } else if (job->spec->kind == KIND(FEED)) {
@@ -135,7 +136,7 @@ struct access_table *access__table_with_jobs(struct access_source source,
     add_keyspaces(&needs, catalog, jobs);
     source.job_needs = needs.items;
     source.job_need_count = needs.count;
-    source.backup = needs.backup;
+    source.job_kinds = needs.kinds;
     struct access_table *table = access_table_create(&source);
     for (uint32_t i = 0; i < count; i++) {
         if (jobs[i].spec != NULL) { lightcone__v1__job_spec__free_unpacked(jobs[i].spec, NULL); }
@@ -166,15 +167,19 @@ static bool creates_jobs_keyspace(const Lightcone__V1__KeyspaceCreateRequest *re
 }
 
 static bool is_needed(const struct access_view *view, const ProtobufCMessage *request) {
-    const enum access_backup backup = access_table_backup(view->table);
+    const struct access_job_kinds jobs = access_table_job_kinds(view->table);
     if (IS(keyspace_create)) { return creates_jobs_keyspace(AS(KeyspaceCreate)); }
-    if (IS(shard_retain)) { return retains(view, AS(ShardRetain)->keyspace_id); }
+    if (IS(shard_retain)) {
+        // To rule out a fork, a ledger looks for its key's pin in the first shard of each keyspace.
+        const bool only_looks = proto_request_only_reads(request) && AS(ShardRetain)->key.len == 0;
+        return (jobs.ledger && only_looks) || retains(view, AS(ShardRetain)->keyspace_id);
+    }
     if (IS(follower_set)) { return retains(view, AS(FollowerSet)->keyspace_id); }
     if (IS(record_export)) { return retains(view, AS(RecordExport)->keyspace_id); }
-    if (IS(grant_list)) { return backup != ACCESS_BACKUP_NONE; }
+    if (IS(grant_list)) { return jobs.backup; }
     if (IS(token_list) || IS(revocation_list) ||
         (IS(cluster_settings) && proto_request_only_reads(request))) {
-        return backup == ACCESS_BACKUP_CLUSTER;
+        return jobs.cluster_backup;
     }
     return IS(job_list) || IS(node_list);
 }

@@ -62,7 +62,7 @@ struct access_table {
     uint32_t user_count;
     uint32_t token_count;
     uint32_t keyspace_count;
-    enum access_backup backup;
+    struct access_job_kinds job_kinds;
     struct grant *grants;   // by user, keyspace and prefix
     struct grantee *users;  // by name
     struct part jobs;
@@ -243,7 +243,7 @@ struct access_table *access_table_create(const struct access_source *source) {
     struct access_table *self = mem_alloc(sizeof(*self));
     atomic_store_explicit(&self->refs, 1, memory_order_relaxed);
     self->only_logs = source->only_logs;
-    self->backup = source->backup;
+    self->job_kinds = source->job_kinds;
     for (uint32_t use = 0; use < ACCESS_USE_COUNT; use++) {
         self->spans[use] = mem_alloc_array(source->grant_count + source->job_need_count + 1,
                                            sizeof(struct access_span));
@@ -299,8 +299,8 @@ bool access_table_only_logs(const struct access_table *self) {
     return self->only_logs;
 }
 
-enum access_backup access_table_backup(const struct access_table *self) {
-    return self->backup;
+struct access_job_kinds access_table_job_kinds(const struct access_table *self) {
+    return self->job_kinds;
 }
 
 static int compare_user(const void *name, const void *user) {

@@ -36,8 +36,12 @@ struct access_job_need {
     enum access_use use;
 };
 
-// The widest backup among the jobs.
-enum access_backup { ACCESS_BACKUP_NONE, ACCESS_BACKUP_KEYSPACE, ACCESS_BACKUP_CLUSTER };
+// The kinds of job that exist, of those that need more than their keyspace.
+struct access_job_kinds {
+    bool backup;
+    bool cluster_backup;
+    bool ledger;
+};
 
 // What a table copies. Tokens come in the order of ids.
 struct access_source {
@@ -50,7 +54,7 @@ struct access_source {
     bool only_logs;
     const struct access_job_need *job_needs;
     uint32_t job_need_count;
-    enum access_backup backup;
+    struct access_job_kinds job_kinds;
 };
 
 // One reference is the caller's.
@@ -60,7 +64,7 @@ struct access_table *access_table_ref(struct access_table *self);
 void access_table_unref(struct access_table *self);
 
 bool access_table_only_logs(const struct access_table *self);
-enum access_backup access_table_backup(const struct access_table *self);
+struct access_job_kinds access_table_job_kinds(const struct access_table *self);
 // These three return NULL for what the table does not hold.
 const struct access_rights *access_table_rights(const struct access_table *self, const char *user);
 const struct catalog_token *access_table_token(const struct access_table *self, uint64_t id);

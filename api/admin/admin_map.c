@@ -12,7 +12,10 @@ static ProtobufCBinaryData full_key(struct admin_call *call, uint32_t keyspace, 
 static Lightcone__V1__Shard *shard_shown(struct admin_call *call, const struct access_view *view,
                                          const struct shard_descriptor *shard) {
     if (access_view_oversees(view)) { return admin__shard(call, shard); }
-    if (admin__shard_keyspace(shard) == 0) { return NULL; }
+    // The catalog's shard shows a backup that the map omits no keyspace.
+    if (admin__shard_keyspace(shard) == 0) {
+        return access_view_sees_catalog(view) ? admin__shard(call, shard) : NULL;
+    }
     struct access_span range =
         access_span_of_range(bytes_slice(shard->start), bytes_slice(shard->end));
     if (!access_view_clip(view, &range)) { return NULL; }

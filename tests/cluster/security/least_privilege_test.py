@@ -85,7 +85,7 @@ class RunnerTest(RoleCase):
         runner = self.user("jobs", "runner")
         always = {"Admin/JobList", "Admin/NodeList"}
         self.assertEqual(self.beyond_any_user(runner), always)
-        self.assertEqual(runner.verdict(ADMIN + "KeyspaceCreate", pb.KeyspaceCreateRequest(name="lightcone-jobs", shards=2)), DENIED)
+        self.assertEqual(runner.verdict(ADMIN + "KeyspaceCreate", pb.KeyspaceCreateRequest(name="lightcone-jobs", shard_count=2)), DENIED)
         self.grant("runner", "runner")  # a second user, so that the audit log shows only the refusals of the jobs
         process = self.enterContext(subprocess.Popen([LIGHTCONE, "--address", self.node.rpc, "--certs", self.cluster.pki.client("runner"),
                                                       "job", "run", "--secrets", folder], env={**os.environ, "no_proxy": "*"}))
@@ -126,8 +126,7 @@ class RunnerTest(RoleCase):
         self.command(f"backup restore {folder}/one --into shop --replace --swap")
         self.catch_up()
         self.assertEqual(self.audited("audit.refused", user="runner"), [])
-        self.assertLessEqual(self.beyond_any_user(runner) & {path.rsplit(".")[-1] for path, allowed, *_ in ROWS if "reader" not in allowed},
-                             always | {"Admin/GrantList"})
+        self.assertEqual(self.beyond_any_user(runner) - self.beyond_any_user(self.user("reader", "reader", "shop")), always | {"Admin/GrantList"})
         for name in "one", "mail":
             self.command(f"job delete {name}")
         self.assertEqual(reach(), set())

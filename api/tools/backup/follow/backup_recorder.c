@@ -138,7 +138,7 @@ static void add_keyspaces(json_t *array, Lightcone__V1__Keyspace *const *keyspac
 }
 
 // A keyspace that a snapshot lacks counts as erased. The map has the shards of deleted keyspaces
-// too, and that of the catalog only if grants hide nothing.
+// too, and that of the catalog only if grants hide no keyspace.
 static enum status check_complete(const struct backup_recorder *self,
                                   const Lightcone__V1__MapGetResponse *map, const json_t *keyspaces,
                                   struct err *err) {

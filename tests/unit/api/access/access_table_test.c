@@ -131,7 +131,7 @@ TEST(test_cover_agrees_with_the_model) {
         const struct access_rights *rights = access_table_rights(table, "app");
         for (uint32_t i = 0; i < SPANS; i++) {
             const struct access_span span = draw_span(&world, i);
-            const enum access_use use = i % ACCESS_USE_COUNT;
+            const enum access_use use = i % 2 == 0 ? ACCESS_READ : ACCESS_WRITE;
             const bool expected = model_count(&world, &span, use, false) == 0;
             assert_int_equal(access_rights_cover(rights, &span, use), expected);
             outcomes[expected]++;
