@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The runner role has no fixed permissions. They follow from the catalog's jobs, which only an admin
-// can change, so they begin when a job is created and end when it is deleted. A paused job keeps
-// them, because its command saves its position while it stops.
+// The runner role has no fixed permissions. They follow from the catalog's jobs, which only an
+// admin can change, so they begin when a job is created and end when it is deleted. A paused job
+// keeps them, because its command saves its position while it stops.
 #include "api/access/access_internal.h"
 #include "api/proto/lightcone.pb-c.h"
 #include "controlplane/catalog/catalog_jobs.h"

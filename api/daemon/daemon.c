@@ -328,8 +328,8 @@ static bool is_exposed(const char *listen) {
            !is_loopback_name(address.host);
 }
 
-// Without TLS, whoever reaches the port is an administrator anyway. A member of a cluster from before
-// version 14 only warns, because an upgrade must not stop it.
+// Without TLS, whoever reaches the port is an administrator anyway. A member of a cluster from
+// before version 14 only warns, because an upgrade must not stop it.
 static enum status check_grpc(const struct daemon *self, const struct daemon_options *options,
                               struct err *err) {
     const char *listen = is_exposed(options->rpc_listen) ? options->rpc_listen
@@ -346,8 +346,9 @@ static enum status check_grpc(const struct daemon *self, const struct daemon_opt
     }
     return err_set(
         err, STATUS_FAILED_PRECONDITION,
-        "this build's gRPC lets unauthenticated clients crash the node: install the amd64 tarball or image, or set "
-        "allow_vulnerable_grpc: true if only trusted hosts can reach %.60s",
+        "this build's gRPC lets unauthenticated clients crash the node: install the amd64 "
+        "tarball or image, or set allow_vulnerable_grpc: true if only trusted hosts can reach "
+        "%.60s",
         listen);
 }
 

@@ -129,9 +129,9 @@ const struct cli_command commands_grant_add = {
     .details =
         "A reader can read KEYSPACE, and a writer can read and write it. Use '*' for all "
         "keyspaces. A consumer can receive and acknowledge the messages of one topic. A runner can "
-        "run the cluster's jobs. An operator has read-only access to the cluster's state. An admin has full "
-        "access. Grants follow a renamed keyspace and carry over to a keyspace that replaces it. "
-        "Nodes enforce grants only when tls.dir is set.",
+        "run the cluster's jobs. An operator has read-only access to the cluster's state. An admin "
+        "has full access. Grants follow a renamed keyspace and carry over to a keyspace that "
+        "replaces it. Nodes enforce grants only when tls.dir is set.",
     .examples = "  lightcone grant add app writer orders --prefix eu/\n"
                 "  lightcone grant add reports reader '*'\n"
                 "  lightcone grant add support reader orders --audit\n"

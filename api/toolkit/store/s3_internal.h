@@ -26,9 +26,9 @@ struct s3_credentials {
     json_t *json;     // in the format of a `credential_process`
 };
 
-// Sets *latest to the provider's last valid output, if that has a higher serial number. `refused` is
-// an access key that S3 has just rejected, or NULL. An error describes the last run, even if older
-// credentials exist. A NULL `command` stands for the container's endpoint.
+// Sets *latest to the provider's last valid output, if that has a higher serial number. `refused`
+// is an access key that S3 has just rejected, or NULL. An error describes the last run, even if
+// older credentials exist. A NULL `command` stands for the container's endpoint.
 NODISCARD enum status s3_provider_credentials(const char *command, const char *endpoint,
                                               struct s3_credentials *latest, const char *refused,
                                               struct err *err);

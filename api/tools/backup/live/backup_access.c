@@ -64,10 +64,10 @@ static enum status check_version(const struct session *session, const json_t *gr
             CALL(session, ClusterStatus, NULL, err, CALL_RETRY);
         if (status == NULL) { return err->status; }
         if (status->cluster_version >= CLUSTER_VERSION_14) { break; }
-        return err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "the audited grant of %.80s requires cluster version %d: run `lightcone cluster upgrade`",
-            backup_json_text(it, "user"), CLUSTER_VERSION_14);
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "the audited grant of %.80s requires cluster version %d: run "
+                       "`lightcone cluster upgrade`",
+                       backup_json_text(it, "user"), CLUSTER_VERSION_14);
     }
     return STATUS_OK;
 }
