@@ -142,6 +142,19 @@ lightcone_cc_binary(
     ],
 )
 
+# Collection calls through liblightcone.
+lightcone_cc_binary(
+    name = "collection_load",
+    srcs = ["collection_load.c"],
+    deps = [
+        ":program",
+        ":random",
+        "//api/client",
+        "//dataplane/base",
+        "//deploy/bazel/sys:pthread",
+    ],
+)
+
 # Scans, YCSB and a TPC-C-like workload on Lightcone and etcd.
 lightcone_cc_binary(
     name = "app_load",
@@ -170,6 +183,7 @@ filegroup(
     name = "programs",
     srcs = [
         ":app_load",
+        ":collection_load",
         ":count_load",
         ":echo_server",
         ":load",
@@ -177,28 +191,54 @@ filegroup(
     ],
 )
 
+COMPARE = [
+    "charts.py",
+    "compare",
+    "compare_txn.py",
+    "datasets.py",
+    "fetch_etcd",
+    "loads.py",
+    "measure.py",
+    "mongodb.py",
+    "peers.py",
+    "private_apt.bash",
+    "report.py",
+    "suite.py",
+    "tombstones.py",
+    "tpcc.py",
+    ":programs",
+    "//tests/clients/conformance:go",
+    "//tests/upgrade:former_files",
+] + glob([
+    "clients/*",
+    "goals/*.py",
+])
+
 cluster_test(
     name = "compare_test",
-    data = [
-        "charts.py",
-        "compare",
-        "compare_txn.py",
-        "datasets.py",
-        "fetch_etcd",
-        "private_apt.bash",
-        "loads.py",
-        "measure.py",
-        "peers.py",
-        "report.py",
-        "suite.py",
-        "tombstones.py",
-        "tpcc.py",
-        ":programs",
-        "//tests/clients/conformance:go",
-    ] + glob([
-        "clients/*",
-        "goals/*.py",
-    ]),
+    data = COMPARE,
+    tags = [
+        "cpu:3",
+        "full",
+        "qualify",
+    ],
+)
+
+cluster_test(
+    name = "goals_test",
+    args = ["-OtherPartsTest"],
+    data = COMPARE,
+    tags = [
+        "cpu:3",
+        "full",
+    ],
+)
+
+cluster_test(
+    name = "other_goals_test",
+    src = "goals_test.py",
+    args = ["OtherPartsTest"],
+    data = COMPARE,
     tags = [
         "cpu:3",
         "full",

@@ -45,7 +45,7 @@ def write(rows: list[Result], directory: pathlib.Path) -> None:
     def rate(row: Result) -> float:
         return median(row, "ops_s")
 
-    writes = [*GROUPS["ratios"], "transfer-gets", "transfer-hot", "transfer-hot-library", "zipf", "zipf-library",
+    writes = [*GROUPS["ratios"], "transfer-gets", "transfer-hot", "transfer-hot-library", "transfer-add", "zipf", "zipf-library",
               "put-random-ids", "put2-random-ids"]
     directory.mkdir(parents=True, exist_ok=True)
     for name, title, loads, value in (

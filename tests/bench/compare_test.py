@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the comparative benchmark at a tiny size, and checks that it notices wrong results."""
-import argparse
-import collections
 import dataclasses
 import json
 import pathlib
@@ -15,10 +13,7 @@ from xml.etree import ElementTree
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE))
 from cluster import LIGHTCONED, pb, put  # noqa: E402
-from datasets import BANK, PLAIN, TPCC  # noqa: E402
-from goals import clients, queues, rows as bulk_rows  # noqa: E402
-from goals.languages import Load  # noqa: E402
-from goals.ratio import Ratio, alternate  # noqa: E402
+from datasets import BANK, COUNTERS, PLAIN, TPCC  # noqa: E402
 from loads import WORKLOADS  # noqa: E402
 from measure import measure  # noqa: E402
 from peers import Ours  # noqa: E402
@@ -101,68 +96,6 @@ class LayoutsTest(unittest.TestCase):
         self.assertIn("goals missed: 6", text)
 
 
-class GoalsTest(unittest.TestCase):
-    def compare(self, counts, seconds):
-        """`counts` has the number of goals of each part to run."""
-        with tempfile.NamedTemporaryFile() as file:
-            done = subprocess.run([HERE / "compare", "--goals", ",".join(counts), "--no-build", f"--keys={KEYS}", "--rows=3000",
-                                   f"--seconds={seconds}", "--rounds=1", "--json", file.name], capture_output=True, text=True, check=False)
-            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-            rows = [row for row in json.load(file) if row["goal"]]
-        self.assertEqual(collections.Counter(row["part"] for row in rows), counts)
-        for row in rows:
-            self.assertRegex(done.stdout, f"{row['load']} .* {row['ratio']:.2f} .*= {row['goal']} +{'MISSED' if row['missed'] else 'met'}")
-        return done.stdout
-
-    def test_parts_that_complete_an_operation_in_any_window(self):
-        self.assertRegex(self.compare({"languages": 8, "bulk": 4, "queue": 4}, 0.05), r"PostgreSQL \d+")
-
-    def test_parts_with_a_fixed_window(self):
-        self.assertIn("12 nodes, calculated", self.compare({"go": 2, "lone": 10, "nodes": 2, "yield": 6}, SECONDS))
-
-    def test_tenants(self):
-        self.assertIn("no fair sharing", self.compare({"tenants": 4}, 0.5))
-
-
-class GoalChecksTest(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.peer = cls.enterClassContext(Ours(empty=True, nodes=1))
-        cls.node = cls.peer.cluster.nodes[0]
-        clients.fill(cls.peer, BANK.size(KEYS))
-
-    def test_a_rate_has_a_minimum_and_a_latency_a_maximum(self):
-        for field, goal, verdict in (("ops_s", 2, "met"), ("ops_s", 4, "MISSED"), ("p99_us", 2, "MISSED"), ("p99_us", 4, "met")):
-            sides = alternate(lambda: {field: 30}, lambda: {field: 10}, 2)
-            self.assertRegex(str(Ratio("load", "peer", *sides, goal, field)), f" 3.00 .* {verdict}$")
-
-    def test_a_wrong_value_is_noticed(self):
-        put(self.node, "items", b"key-%012d" % 0, b"wrong")
-        for language in ("JavaScript", "asyncio", "Python", "Go"):
-            with self.subTest(language), self.assertRaisesRegex(SystemExit, "wrong result: .*wrong"):
-                Load(language, "get", 1).run(self.peer, 1, 0.01)
-
-    def test_lost_money_is_noticed(self):
-        put(self.node, "accounts", b"key-%012d" % 0, b"999")
-        with self.assertRaisesRegex(SystemExit, "accounts and their total"):
-            clients.run_slice(Load("Python", "transfer", 1), self.peer, argparse.Namespace(keys=KEYS, seconds=0.01))
-
-    def test_a_dead_row_that_returns_is_noticed(self):
-        for reverse in (False, True):
-            queue = queues.Queue(self.peer, reverse, dead=10)
-            queue.take()
-            put(self.node, queue.name, queue.key(5), b"job")
-            with self.assertRaisesRegex(SystemExit, "first row"):
-                queue.take()
-
-    def test_a_changed_export_is_noticed(self):
-        with bulk_rows.generated(10) as rows:
-            rows.check_export(rows.path)
-            rows.path.write_bytes(rows.path.read_bytes()[:-2])
-            with self.assertRaisesRegex(SystemExit, "checksum"):
-                rows.check_export(rows.path)
-
-
 class MeasureTest(unittest.TestCase):
     def test_cpu_outside_the_window_is_not_counted(self):
         # Regression: the CPU of the warm-up was divided by the operations of the window.
@@ -213,6 +146,15 @@ class WrongResultTest(unittest.TestCase):
         put(self.node, BANK.name, BANK.bounds(KEYS)[0], b"999")
         with self.assertRaisesRegex(SystemExit, "accounts hold"):
             BANK.verify(self.peer, KEYS, [])
+
+    def test_additions_never_overdraw(self):
+        COUNTERS.create(self.peer, KEYS)
+        keys = [key for key, _ in COUNTERS.rows(self.peer, KEYS)]
+        nearly_empty = [{"assign": {"key": key, "type": pb.MERGE_TYPE_COUNTER, "value": b"1"}} for key in keys]
+        self.node.data_service.Commit(pb.CommitRequest(keyspace=COUNTERS.name, mutations=nearly_empty), timeout=60)
+        self.assertGreater(self.run_slice("transfer-add")["aborts"], 0)
+        balances = [int(value) for _, value in COUNTERS.rows(self.peer, KEYS)]
+        self.assertEqual((min(balances), sum(balances)), (0, len(keys)))
 
     def test_inconsistent_tpcc_rows_are_noticed(self):
         TPCC.create(self.peer, KEYS)

@@ -89,5 +89,6 @@ NUMBERS = "txn_load --preload-only"
 PLAIN = Dataset("plain", 1, 0, 128, RECORDS)
 BANK = Accounts("bank", 10, 1_000_000_000, None, NUMBERS)
 ZIPF = Accounts("zipf", 10, 2_000_000_000, None, NUMBERS)
+COUNTERS = Accounts("counters", 10, 4_000_000_000, None, f"{NUMBERS} --op=transfer-add")
 YCSB = Dataset("ycsb", 10, 3_000_000_000, 1000, RECORDS)
 TPCC = Warehouses("tpcc", 100, 0, None, "app_load --op=tpcc --preload-only")

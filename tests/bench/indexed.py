@@ -25,13 +25,13 @@ SIZE_MIN, SIZE_STEP = 10_000, 100_000  # so that every city fills a page
 
 def compare(ours: Ours, postgres: Postgres, work: tuple[object, ...], rounds: int) -> tuple[float, str]:
     """Returns the ratio of the median rates, and a description."""
-    program = pathlib.Path(str(install("JavaScript")[1])).with_name("collection_load.mjs")
+    program = install("JavaScript", "collection_load")
     runs = []
     for _ in range(rounds):
         before = cpu_seconds(ours.pids)
-        our = json.loads(output_of("node", program, f"lightcone://{ours.address}/users", *work))
+        our = json.loads(output_of(*program, f"lightcone://{ours.address}/users", *work))
         node_us = 1e6 * (cpu_seconds(ours.pids) - before) / our["calls"]
-        their = json.loads(output_of("node", program, f"postgresql://bench@127.0.0.1:{postgres.port}/postgres", *work))
+        their = json.loads(output_of(*program, f"postgresql://bench@127.0.0.1:{postgres.port}/postgres", *work))
         runs.append((our["ops_s"], their["ops_s"], node_us, our["client_cpu_us_per_op"], their["client_cpu_us_per_op"]))
     our_rate, their_rate, node_us, client_us, pg_us = (float(statistics.median(column)) for column in zip(*runs))
     return our_rate / their_rate, (f"{our_rate:,.0f} per second, PostgreSQL {their_rate:,.0f}; "

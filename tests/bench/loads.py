@@ -3,7 +3,7 @@
 import dataclasses
 from typing import NamedTuple
 
-from datasets import BANK, PLAIN, TPCC, YCSB, ZIPF, Dataset
+from datasets import BANK, COUNTERS, PLAIN, TPCC, YCSB, ZIPF, Dataset
 
 
 @dataclasses.dataclass(frozen=True)
@@ -52,6 +52,8 @@ WORKLOADS = {workload.name: workload for workload in [
     Workload("transfer-hot", "Hot transfer, unary", "txn_load --op=transfer-hot", 64, BANK, reads=True, writes=True, contended=True),
     Workload("transfer-hot-library", "Hot transfer, library", "txn_load --op=transfer-hot", 64, BANK,
              reads=True, writes=True, contended=True, library=True),
+    Workload("transfer-add", "Hot transfer by additions", "txn_load --op=transfer-add", 64, COUNTERS,
+             reads=True, writes=True, contended=True, library=True),
     Workload("zipf", "Zipf 0.99, unary", "txn_load --op=zipf", 64, ZIPF, reads=True, writes=True, contended=True),
     Workload("zipf-library", "Zipf 0.99, library", "txn_load --op=zipf", 64, ZIPF, reads=True, writes=True, contended=True, library=True),
     *(Workload(f"ycsb-{mix}", f"YCSB {mix.upper()}", f"app_load --op=ycsb-{mix}", 64, YCSB, reads=True, writes=mix != "c") for mix in "abcdef"),
@@ -73,12 +75,12 @@ GROUPS = {
     "ycsb": [name for name in WORKLOADS if name.startswith("ycsb")],
     "basic": ["get", "get-unary", "put", "put-unary"],
 }
-UNARY = {"transfer": None, "transfer-gets": None}
+WITHOUT_GOAL = {"transfer-add": None, "transfer": None, "transfer-gets": None}
 LAYOUTS = {
     "default": Layout("default keyspace", presplit=False, settles=True,
-                      goals={"transfer-library": 3.5, "zipf-library": 4.5, "transfer-hot-library": 3.5, "put2": 5, "put10": 3.5, **UNARY}),
+                      goals={"transfer-library": 4, "zipf-library": 5.5, "transfer-hot-library": 3.5, "put2": 5, "put10": 3.5, **WITHOUT_GOAL}),
     "8": Layout("8 shards", presplit=True, settles=True,
-                goals={"transfer-library": 2.3, "zipf-library": 1.2, "transfer-hot-library": 2.3, "put2": 2, "put10": 1.5, **UNARY}),
+                goals={"transfer-library": 2.3, "zipf-library": 1.2, "transfer-hot-library": 2.3, "put2": 2, "put10": 1.5, **WITHOUT_GOAL}),
     "new": Layout("8 new shards", presplit=True, settles=False, goals={"put": 4, "get": 5}),
 }
 # The load that is most likely to cause a harmful split, because only a third of its requests can span shards.

@@ -118,7 +118,7 @@ def print_layout(rows: list[Result]) -> int:
 
 def print_layouts(rows: list[Result]) -> None:
     missed = sum(print_layout(group) for group in by_layout(rows))
-    print("\nunary: one gRPC call per request, which is how etcd is always called; library: lc_txn_run;"
+    print("\nunary: one gRPC call per request, which is how etcd is always called; library: lc_txn_run, or one commit of additions;"
           " batch: the C library's Batch stream")
     print_totals(rows, missed)
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// --library: each slot is a thread that calls lc_txn_run, and all share one client. The library
+// --library: each slot is a thread that runs transactions, and all share one client. The library
 // chooses the nodes and does the retrying.
 #include "api/client/lightcone_txn.h"
 #include "dataplane/base/assert.h"
@@ -18,12 +18,12 @@ struct txn_worker {
 };
 
 static enum status read_rows(struct txn_worker *self, struct lc_txn *txn,
-                             const struct lc_txn_read *read) {
+                             const struct lc_txn_read *read, struct txn_row *out_rows) {
     struct lc_reply reply;
     const enum status st = lc_txn_read(txn, read, &reply);
     uint32_t found = 0;
     for (uint32_t i = 0; i < reply.result.row_count && i < read->key_count; i++) {
-        self->slot->read.rows[i].value = txn_number_of(reply.result.rows[i].value);
+        out_rows[i].value = txn_number_of(reply.result.rows[i].value);
         found += reply.result.rows[i].found;
     }
     self->missing += st == STATUS_OK && found != read->key_count;
@@ -39,8 +39,11 @@ static enum status body(struct lc_txn *txn, void *ctx) {
     for (uint32_t i = 0; i < plan->key_count; i++) {
         keys[i] = txn_key(&texts[i], self->slot->keys[i]);
     }
-    const struct lc_txn_read read = {.keys = keys, .key_count = plan->read_count};
-    enum status st = plan->read_count > 0 ? read_rows(self, txn, &read) : STATUS_OK;
+    enum status st = STATUS_OK;
+    for (uint32_t i = 0; st == STATUS_OK && i < plan->read_count; i += txn_keys_per_read(plan)) {
+        const struct lc_txn_read read = {.keys = &keys[i], .key_count = txn_keys_per_read(plan)};
+        st = read_rows(self, txn, &read, &self->slot->read.rows[i]);
+    }
     for (uint32_t i = 0; st == STATUS_OK && i < plan->write_count; i++) {
         const struct slice key = keys[plan->key_count - plan->write_count + i];
         char value[TXN_VALUE_MAX];
@@ -51,6 +54,19 @@ static enum status body(struct lc_txn *txn, void *ctx) {
     return st;
 }
 
+static enum status transfer_by_additions(const struct txn_worker *self, struct lc_reply *out) {
+    struct txn_key from;
+    struct txn_key to;
+    const struct lc_mutation additions[] = {
+        {LC_MERGE, txn_key(&from, self->slot->keys[0]),
+         .merge = {LC_COUNTER, .amount = -1, .has_min = true, .min = 0}},
+        {LC_MERGE, txn_key(&to, self->slot->keys[1]), .merge = {LC_COUNTER, .amount = 1}},
+    };
+    const struct lc_commit commit = {self->keyspace, .mutations = additions, .mutation_count = 2};
+    return lc_commit_wait(self->load->client, &commit, 0, out);
+}
+
+// A transfer from an empty account is refused. It counts as an abort, and is not retried.
 static void count(struct txn_load *load, const struct txn_slot *slot,
                   const struct lc_result *result) {
     if (atomic_load(&load->measuring)) {
@@ -59,7 +75,7 @@ static void count(struct txn_load *load, const struct txn_slot *slot,
     }
     if (result->status == STATUS_OK) {
         txn_ops_succeeded(load, slot);
-    } else {
+    } else if (result->status != STATUS_CONDITION_FAILED) {
         txn_ops_failed(load, (int)result->status, result->message);
     }
 }
@@ -73,7 +89,9 @@ static void *work(void *ctx) {
         struct lc_reply reply;
         txn_ops_choose(load, self->slot);
         (void)pthread_mutex_unlock(&load->lock);
-        const enum status st = lc_txn_run(load->client, &options, body, self, &reply);
+        const enum status st = load->config.plan->bounded
+                                   ? transfer_by_additions(self, &reply)
+                                   : lc_txn_run(load->client, &options, body, self, &reply);
         ASSERT(st == reply.result.status);
         (void)pthread_mutex_lock(&load->lock);
         count(load, self->slot, &reply.result);
@@ -86,7 +104,8 @@ static void *work(void *ctx) {
 
 bool txn_library_start(struct txn_load *load) {
     const struct lc_config config = {.addresses = load->config.addresses,
-                                     .address_count = load->config.address_count};
+                                     .address_count = load->config.address_count,
+                                     .via_gateway = load->config.via_gateway};
     struct err err = {0};
     uint32_t keyspace = 0;
     if (lc_connect(&config, &load->client, &err) != STATUS_OK ||

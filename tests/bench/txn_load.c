@@ -20,6 +20,7 @@ static const struct txn_plan plans[] = {
     {.name = "transfer", .key_count = 2, .read_count = 2, .write_count = 2},
     {.name = "transfer-gets", .key_count = 2, .read_count = 2, .write_count = 2, .separate = true},
     {.name = "transfer-hot", .key_count = 2, .read_count = 2, .write_count = 2, .zipf = true},
+    {.name = "transfer-add", .key_count = 2, .write_count = 2, .zipf = true, .bounded = true},
     {.name = "zipf", .key_count = 4, .read_count = 2, .write_count = 2, .zipf = true},
     {.name = "merge", .key_count = 1, .write_count = 1, .hot = true, .merge = true},
     {.name = "merge2", .key_count = 2, .write_count = 2, .hot = true, .merge = true},
@@ -96,10 +97,11 @@ static void run(struct txn_load *load) {
 static const char usage[] =
     "usage: txn_load --address HOST:PORT[,HOST:PORT...] [options]\n"
     "  --target lightcone|etcd    what listens there (lightcone)\n"
-    "  --op put1|put2|transfer|transfer-gets|transfer-hot|zipf|merge|merge2|increment|read|read2\n"
-    "                             (transfer)\n"
-    "  --library                  use lc_txn_run, one thread each; not for read, read2 or\n"
-    "                             transfer-gets\n"
+    "  --op put1|put2|transfer|transfer-gets|transfer-hot|transfer-add|zipf|merge|merge2|\n"
+    "       increment|read|read2  (transfer); transfer-add needs --library, and on etcd it is\n"
+    "                             transfer-hot\n"
+    "  --library                  use liblightcone, one thread each; not for read or read2\n"
+    "  --via-gateway              with --library: do not route to leaders\n"
     "  --outstanding N            transactions in flight (64)\n"
     "  --keys N  --shards N       keys, and into how many equal shards they are split (10000, 8)\n"
     "  --first-key N              number of the first key (0)\n"
@@ -149,6 +151,9 @@ static bool option_of(struct txn_config *config, int option, char *value) {
     case 'i':
         config->library = true;
         return true;
+    case 'g':
+        config->via_gateway = true;
+        return true;
     case 's':
         return program_number(value, 1, 32, &config->shards);
     case 'b':
@@ -186,6 +191,7 @@ static bool arguments(int argc, char **argv, struct txn_config *config) {
                                             {"key-step", required_argument, NULL, 'e'},
                                             {"random-ids", no_argument, NULL, 'r'},
                                             {"library", no_argument, NULL, 'i'},
+                                            {"via-gateway", no_argument, NULL, 'g'},
                                             {"shards", required_argument, NULL, 's'},
                                             {"only", required_argument, NULL, 'b'},
                                             {"consistency", required_argument, NULL, 'c'},
@@ -202,10 +208,11 @@ static bool arguments(int argc, char **argv, struct txn_config *config) {
         if (!option_of(config, option, optarg)) { return false; }
     }
     const bool is_ours = config->target == TXN_LIGHTCONE;
-    if (config->library &&
-        (!is_ours || config->plan->read_only || config->plan->separate || config->random_ids)) {
+    if (config->library && (!is_ours || config->plan->read_only || config->random_ids)) {
         return false;
     }
+    if (config->plan->bounded && !is_ours) { (void)plan_of(config, "transfer-hot"); }
+    if (config->plan->bounded && !config->library && !config->preload_only) { return false; }
     return optind == argc && config->address_count > 0 && (is_ours || !config->plan->merge);
 }
 

@@ -37,6 +37,7 @@ struct txn_plan {
     bool hot;        // always the same keys
     bool zipf;       // keys by rank, 0.99; otherwise uniform, of two shards
     bool merge;      // the write is a counter's merge
+    bool bounded;    // the merges are a transfer that cannot overdraw, in one commit
     bool separate;   // each key is read by its own request, after the previous one
 };
 
@@ -61,6 +62,7 @@ struct txn_config {
     bool preload_only;
     bool random_ids;
     bool library;
+    bool via_gateway;
 };
 
 struct txn_key {

@@ -67,6 +67,19 @@ static void ours_merge(struct proto_writer *w, uint32_t key, uint64_t amount) {
     proto_close(w, mutation);
 }
 
+static void ours_assign(struct proto_writer *w, uint32_t key, int64_t value) {
+    struct txn_key text;
+    char number[TXN_VALUE_MAX];
+    (void)snprintf(number, sizeof(number), "%" PRId64, value);
+    size_t mutation = proto_open(w, 5, HINT);
+    size_t assign = proto_open(w, 7, HINT);
+    proto_put_bytes(w, 1, txn_key(&text, key));
+    proto_put_uint(w, 2, MERGE_TYPE_COUNTER);
+    proto_put_bytes(w, 6, slice_from_string(number));
+    proto_close(w, assign);
+    proto_close(w, mutation);
+}
+
 static void ours_begin(struct txn_load *load, const uint8_t *id, struct proto_writer *w) {
     proto_put_bytes(w, 1, slice_from_string(load->config.keyspace));
     proto_put_bytes(w, 3, slice_make(id, TXN_ID_SIZE));
@@ -284,6 +297,8 @@ void txn_encode_preload(struct txn_load *load, uint32_t first, uint32_t count) {
             etcd_put(&w, key, START_BALANCE);
         } else if (load->config.plan->merge) {
             ours_merge(&w, key, START_BALANCE);
+        } else if (load->config.plan->bounded) {
+            ours_assign(&w, key, START_BALANCE);
         } else {
             ours_put(&w, key, START_BALANCE);
         }

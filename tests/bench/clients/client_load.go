@@ -2,7 +2,7 @@
 
 // Closed-loop load through the Go client. goals/languages.py describes the arguments.
 //
-// usage: client_load URL get|put KEYS OUTSTANDING WARMUP SECONDS
+// usage: client_load URL get|put|transfer KEYS OUTSTANDING WARMUP SECONDS
 package main
 
 import (
@@ -56,9 +56,31 @@ func run(call func(key string), keys []string, outstanding int, seconds float64)
 	return map[string]float64{"ops": ops, "ops_s": ops / time.Since(began).Seconds(), "client_cpu_us_per_op": (cpuMicroseconds() - cpu) / ops}
 }
 
+func transfer(db *lightcone.DB, from, to string) {
+	_, err := db.TransactContext(context.Background(), func(ctx context.Context, txn *lightcone.Txn) error {
+		for key, amount := range map[string]int{from: -1, to: 1} {
+			value, err := txn.Get(ctx, key)
+			if err != nil {
+				return err
+			}
+			balance, err := strconv.Atoi(string(value))
+			check(err)
+			if err := txn.Put(key, []byte(strconv.Itoa(balance+amount))); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	check(err)
+}
+
 func main() {
 	db, err := lightcone.Open(os.Args[1])
 	check(err)
+	keys, outstanding := make([]string, int(argument(3))), int(argument(4))
+	for i := range keys {
+		keys[i] = fmt.Sprintf("key-%012d", i)
+	}
 	call := map[string]func(string){
 		"get": func(key string) {
 			value, err := db.Get(context.Background(), key)
@@ -71,11 +93,14 @@ func main() {
 			_, err := db.Put(context.Background(), key, []byte("v"))
 			check(err)
 		},
+		"transfer": func(from string) {
+			to := from
+			for to == from {
+				to = keys[rand.Intn(len(keys))]
+			}
+			transfer(db, from, to)
+		},
 	}[os.Args[2]]
-	keys, outstanding := make([]string, int(argument(3))), int(argument(4))
-	for i := range keys {
-		keys[i] = fmt.Sprintf("key-%012d", i)
-	}
 	run(call, keys, outstanding, argument(5))
 	check(json.NewEncoder(os.Stdout).Encode(run(call, keys, outstanding, argument(6))))
 	check(db.Close())

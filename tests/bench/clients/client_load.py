@@ -7,6 +7,7 @@ import asyncio
 import contextlib
 import itertools
 import json
+import os
 import random
 import sys
 import time
@@ -21,6 +22,7 @@ from lightcone import aio
 STYLE, URL, OPERATION = sys.argv[1:4]
 KEYS = [f"key-{number:012}" for number in range(int(sys.argv[4]))]
 OUTSTANDING, WARMUP, SECONDS = int(sys.argv[5]), float(sys.argv[6]), float(sys.argv[7])
+TABLE = os.environ["TABLE"]  # of PostgreSQL
 SCAN_ROWS, POOL_SIZE = 100, 16
 
 
@@ -71,7 +73,7 @@ def blocking_postgres(connection: Any) -> dict[str, Callable[[], None]]:
 
     def scan() -> None:
         first, last = any_span()
-        rows = sql("select * from items where key >= %s order by key limit %s", first, SCAN_ROWS)
+        rows = sql(f"select * from {TABLE} where key >= %s order by key limit %s", first, SCAN_ROWS)
         expect((len(rows), rows[-1][0]), (SCAN_ROWS, last))
 
     def transfer() -> None:
@@ -93,7 +95,15 @@ def async_lightcone(db: Any) -> dict[str, Callable[[], Awaitable[None]]]:
     async def put() -> None:
         await db.put(any_key(), "v")
 
-    return {"get": get, "put": put}
+    async def transfer() -> None:
+        changes = any_transfer()
+
+        async def apply(txn: Any) -> None:
+            for key, amount in changes:
+                txn.put(key, str(int(await txn.get(key)) + amount))
+        await db.transact(apply)
+
+    return {"get": get, "put": put, "transfer": transfer}
 
 
 def async_postgres(pool: Any) -> dict[str, Callable[[], Awaitable[None]]]:

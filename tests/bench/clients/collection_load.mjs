@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Uses documents with two indexes, through a collection or through pg. Prints the calls per second, and fails on a wrong result.
+// Only a collection has delete, get and count.
 //
-// usage: node collection_load.mjs URL insert FIRST END | URL lookup|page|update DOCUMENTS SECONDS
+// usage: node collection_load.mjs URL insert|delete FIRST END | URL get|lookup|page|count|update DOCUMENTS SECONDS
 import { createHash } from 'node:crypto';
 
 const [url, operation] = process.argv.slice(2);
@@ -27,6 +28,9 @@ async function openLightcone() {
   await users.createIndex('city', { city: 'string', age: 'integer' });
   return {
     insert: (key, user) => users.insert(key, user),
+    delete: (key) => users.delete(key),
+    get: (key) => users.get(key),
+    count: (city) => users.count('city', [city]),
     update: (key, patch) => users.update(key, patch),
     find: async (email) => (await users.find('email', [email]))[0].value,
     page: async (city, age) => (await users.find('city', [city], { start: age, limit: PAGE })).map((found) => found.value),
@@ -56,8 +60,19 @@ const check = (isRight, number) => {
   if (!isRight) throw new Error(`wrong result of ${operation} for document ${number}`);
 };
 
+const citySize = Math.min(CITY_SIZE, Math.floor(first / CITIES));
+
 const calls = {
   insert: (number) => store.insert(keyOf(number), { number, email: emailOf(number), name: 'Ann Example', city: cityOf(number), age: number % 89 }),
+  delete: async (number) => check(await store.delete(keyOf(number)), number),
+  async get() {
+    const number = randomBelow(first);
+    check((await store.get(keyOf(number))).number === number, number);
+  },
+  async count() {
+    const number = randomBelow(first);
+    check(await store.count(cityOf(number)) === citySize, number);
+  },
   async lookup() {
     const number = randomBelow(first);
     check((await store.find(emailOf(number))).number === number, number);
@@ -65,7 +80,7 @@ const calls = {
   async page() {
     const [number, age] = [randomBelow(first), first < CITIES * CITY_SIZE ? 0 : randomBelow(70)];
     const users = await store.page(cityOf(number), age);
-    check(users.length === PAGE && users.every((user, at) => user.city === cityOf(number) && user.age >= (users[at - 1]?.age ?? age)), number);
+    check(users.length === Math.min(PAGE, citySize) && users.every((user, at) => user.city === cityOf(number) && user.age >= (users[at - 1]?.age ?? age)), number);
   },
   // No index has this field. Both sides return the new document.
   async update(serial) {
@@ -75,7 +90,8 @@ const calls = {
   },
 };
 
-let next = operation === 'insert' ? first : 0;
+const isOnceEach = operation === 'insert' || operation === 'delete';
+let next = isOnceEach ? first : 0;
 
 async function run(end, seconds) {
   const [began, cpu, start] = [performance.now(), process.cpuUsage(), next];
@@ -87,8 +103,7 @@ async function run(end, seconds) {
 }
 
 // The first run warms up the compiler.
-const isInsert = operation === 'insert';
-await (isInsert ? run(first + Math.floor((second - first) / 10), Infinity) : run(Infinity, second / 4));
-const result = await (isInsert ? run(second, Infinity) : run(Infinity, second));
-console.log(JSON.stringify({ ...result, calls: next - (isInsert ? first : 0) }));
+await (isOnceEach ? run(first + Math.floor((second - first) / 10), Infinity) : run(Infinity, second / 4));
+const result = await (isOnceEach ? run(second, Infinity) : run(Infinity, second));
+console.log(JSON.stringify({ ...result, calls: next - (isOnceEach ? first : 0) }));
 await store.close();

@@ -3,8 +3,13 @@
 import os
 import pathlib
 import subprocess
+import time
+from collections.abc import Callable, Iterable
+from itertools import islice
 
-from peers import Ours
+from measure import Result
+from peers import Ours, pb
+from tombstones import BATCH, TIMEOUT, retry
 
 TIMEOUT_S = 3600
 
@@ -21,7 +26,28 @@ def output_of(*words: object, stdin: str = "", cwd: pathlib.Path | None = None) 
 
 
 def cli(peer: Ours, *words: object, stdin: str = "") -> str:
-    return output_of(os.environ["LIGHTCONE"], "--address", peer.address, "--quiet", *words, stdin=stdin)
+    """A cluster of another release gets the CLI beside its lightconed."""
+    program = pathlib.Path(peer.program).with_name("lightcone") if peer.program else os.environ["LIGHTCONE"]
+    return output_of(program, "--address", peer.address, "--quiet", *words, stdin=stdin)
+
+
+def write(peer: Ours, keyspace: str, rows: Iterable[tuple[bytes, bytes]]) -> int:
+    """Puts the rows, even those that are already there. Returns the last commit's timestamp."""
+    puts, timestamp = (pb.Mutation(put=pb.Put(key=key, value=value)) for key, value in rows), 0
+    while batch := list(islice(puts, BATCH)):
+        request = pb.CommitRequest(keyspace=keyspace, mutations=batch)
+        timestamp = retry(lambda: peer.cluster.nodes[0].data_service.Commit(request, timeout=TIMEOUT)).timestamp
+    return timestamp
+
+
+def timed(job: Callable[[], object], folder: pathlib.Path, count: int = 1) -> Result:
+    """Times a job of `count` operations, which lasts until all that it wrote is on the folder's disk."""
+    output_of("sync", "--file-system", folder)
+    began = time.monotonic()
+    job()
+    output_of("sync", "--file-system", folder)
+    seconds = time.monotonic() - began
+    return {"time_us": 1e6 * seconds, "ops": count, "ops_s": count / seconds}
 
 
 def expect(what: str, found: object, expected: object) -> None:

@@ -5,28 +5,67 @@ import dataclasses
 import json
 import os
 import time
+from collections.abc import Callable, Collection, Iterator
+from typing import NamedTuple
 
-from goals import bulk, capacity, clients, queues, tenants, yielding
-from goals.ratio import HEADER
+from goals import (backups, bulk, capacity, clients, collection_calls, collection_commands, feeds, indexes, migration, queues, restores, tenants,
+                   transactions, yielding)
+from goals.ratio import HEADER, Ratio
 from measure import Result, busy_seconds
 from peers import child_seconds
 
+EXIT_MISSED = 3
+
+
+class Part(NamedTuple):
+    run: Callable[..., Iterator[Ratio]]  # takes the arguments, and the chosen rows if the part has any
+    rows: Collection[str] = ()
+
+
 PARTS = {
-    "languages": clients.beside_postgres,
-    "go": clients.go_beside_c,
-    "lone": clients.lone_calls,
-    "bulk": bulk.beside_postgres,
-    "nodes": capacity.of_more_nodes,
-    "queue": queues.behind_dead_rows,
-    "yield": yielding.beside_a_client,
-    "tenants": tenants.beside_a_neighbor,
+    "follower": Part(clients.through_a_follower, clients.LANGUAGES),
+    "locks": Part(clients.with_waiters, clients.LOCKS),
+    "mongodb": Part(clients.beside_mongo, clients.MONGO),
+    "etcd": Part(transactions.beside_etcd, transactions.ROWS),
+    "languages": Part(clients.beside_postgres, clients.POSTGRES),
+    "bulk": Part(bulk.beside_postgres, bulk.GOALS),
+    "backups": Part(backups.run, backups.ROWS),
+    "index": Part(indexes.beside_the_last_release),
+    "memory": Part(clients.memory_under_load),
+    "bystander": Part(yielding.cost_to_a_client, yielding.JOBS),
+    "calls": Part(collection_calls.through_each_library, clients.LANGUAGES),
+    "commands": Part(collection_commands.through_the_cli),
+    "query": Part(collection_commands.through_sql, collection_commands.QUERIES),
+    "restore": Part(restores.of_a_tenant),
+    "feed": Part(feeds.to_each_sink, feeds.SINKS),
+    "migrate": Part(migration.of_a_node),
+    "go": Part(clients.go_beside_c),
+    "lone": Part(clients.lone_calls),
+    "nodes": Part(capacity.of_more_nodes),
+    "queue": Part(queues.behind_dead_rows),
+    "yield": Part(yielding.cost_to_the_job),
+    "tenants": Part(tenants.beside_a_neighbor),
 }
+GROUPS = {
+    "headline": ["follower", "locks:one-node", "mongodb", "etcd:transfer-1", "etcd:zipf-1", "etcd:transfer-8", "etcd:zipf-8",
+                 *(f"languages:{row}" for row in ("js-scan", "js-scan-aged", "python-get", "python-put", "python-transfer")),
+                 "bulk:count", "bulk:range-delete", "backups", "index", "memory", "bystander"],
+    "growth": ["calls", "commands", "query", "restore", "feed", "migrate"],
+    "all": list(PARTS),
+}
+CHOICES = (f"Groups: {', '.join(GROUPS)}. Parts, with their rows: "
+           + ", ".join(f"{name} ({' '.join(part.rows)})" if part.rows else name for name, part in PARTS.items()))
 
 
-def select(text: str) -> list[str]:
-    if unknown := set(text.split(",")) - set(PARTS):
-        raise argparse.ArgumentTypeError(f"unknown part {min(unknown)!r}; choose from {', '.join(PARTS)}")
-    return text.split(",")
+def select(text: str) -> dict[str, list[str]]:
+    """Returns the chosen parts, each with its chosen rows in their usual order."""
+    chosen: dict[str, set[str]] = {}
+    for word in (word for item in text.split(",") for word in GROUPS.get(item, [item])):
+        name, has_row, row = word.partition(":")
+        if name not in PARTS or (has_row and row not in PARTS[name].rows):
+            raise argparse.ArgumentTypeError(f"unknown part or row {word!r}. {CHOICES}")
+        chosen.setdefault(name, set()).update([row] if has_row else PARTS[name].rows)
+    return {name: [row for row in PARTS[name].rows if row in rows] for name, rows in chosen.items()}
 
 
 def clocks() -> tuple[float, float, float]:
@@ -34,12 +73,13 @@ def clocks() -> tuple[float, float, float]:
     return time.monotonic(), time.process_time() + child_seconds(), busy_seconds()
 
 
-def run(arguments: argparse.Namespace) -> None:
+def run(arguments: argparse.Namespace) -> int:
+    """Returns the exit code."""
     rows: list[Result] = []
     print(HEADER, flush=True)
-    for part in arguments.goals:
+    for part, chosen in arguments.goals.items():
         before = clocks()
-        for ratio in PARTS[part](arguments):
+        for ratio in PARTS[part].run(arguments, *([chosen] if chosen else [])):
             print(ratio, flush=True)
             rows.append({"part": part, "ratio": ratio.value, "missed": ratio.missed, **dataclasses.asdict(ratio)})
             if arguments.json:
@@ -48,3 +88,4 @@ def run(arguments: argparse.Namespace) -> None:
         others = max(0, machine - own) / seconds / (os.cpu_count() or 1)
         print(f"{part}: {seconds:.0f} s, CPU {own:.0f} s; others took {others:.0%} of the machine\n", flush=True)
     print(f"goals missed: {sum(row['missed'] for row in rows)} of {sum(row['goal'] is not None for row in rows)}")
+    return EXIT_MISSED if any(row["missed"] for row in rows) else 0
