@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import test from 'node:test';
+import { inspect } from 'node:util';
 import { put } from 'lightcone-db';
 import { Cluster } from './node_modules/lightcone-db/lib/cluster.js';
 import { codecOf } from './node_modules/lightcone-db/lib/codec.js';
@@ -47,10 +48,13 @@ test('a value does not retain the message that it came in', async () => {
   assert.deepEqual([values.length, values.filter((value) => value.buffer.byteLength > Buffer.poolSize)], [400, []]);
 });
 
-test('a scanned row is a plain pair with hidden fields', async () => {
+test('a scanned row acts as a plain pair with hidden fields', async () => {
   await db.commit([put('pair1', 'a'), put('pair2', 'b', { ttlMs: 3600000 })]);
   const [pairs, rows] = [await take(db.scan('pair')), await db.getRows(['pair1', 'pair2'])];
-  assert.deepEqual(pairs, rows.map(({ key, value }) => [key, value]));
+  const plain = rows.map(({ key, value }) => [key, value]);
+  assert.deepEqual([pairs.map((it) => [...it]), pairs.map((it) => it.slice())], [plain, plain]);
+  assert.deepEqual([Array.isArray(pairs[0]), Object.keys(pairs[0])], [true, ['0', '1']]);
+  assert.deepEqual([inspect(pairs), JSON.stringify(pairs)], [inspect(plain), JSON.stringify(plain)]);
   assert.equal(structuredClone(pairs).flat().length, 4);
   for (const name of ['key', 'value', 'expiresAt', 'version', 'others']) assert.deepEqual(pairs.map((it) => it[name]), rows.map((it) => it[name]));
 });
@@ -59,7 +63,7 @@ test('pages have plain pairs, whichever other fields the rows have', async () =>
   const stop = new AbortController();
   await db.commit([put('page1', ''), put('page2', 'b'.repeat(300), { ttlMs: 3600000 }), put('page3', 'c')]);
   const [page] = await take(db.scanPages('page'));
-  assert.deepEqual(page, await take(db.scan('page')));
+  assert.deepEqual(page, (await take(db.scan('page'))).map((row) => [...row]));
   assert.deepEqual(Reflect.ownKeys(page[1]), ['0', '1', 'length']);
   const aborted = db.scanPages('', { signal: stop.signal });
   stop.abort(new RangeError());

@@ -50,8 +50,8 @@ test('scans have their prefix and all pages', async () => {
   const before = await db.commit(keys.map((key) => put(bytes(key), bytes(key))));
   for (const prefix of ['b', 'ba', 'ba\xff', '\xff', 'none']) {
     const rows = keys.filter((key) => key.startsWith(prefix)).map((key) => [bytes(key), bytes(key)]);
-    assert.deepEqual(await take(db.scan(bytes(prefix))), rows);
-    assert.deepEqual(await db.transact((txn) => take(txn.scan(bytes(prefix)))), rows);
+    assert.deepEqual((await take(db.scan(bytes(prefix)))).map((row) => [...row]), rows);
+    assert.deepEqual((await db.transact((txn) => take(txn.scan(bytes(prefix))))).map((row) => [...row]), rows);
     for (const pages of [await take(db.scanPages(bytes(prefix))), await db.transact((txn) => take(txn.scanPages(bytes(prefix))))]) {
       assert.deepEqual([pages.flat(), pages.length], [rows, Math.ceil(rows.length / 1000)]);
     }

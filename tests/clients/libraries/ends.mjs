@@ -29,7 +29,7 @@ test('each row says when it ends', async () => {
   for (const others of [scanned, changes, ...await db.transact(async (txn) => [await txn.getRows(keys), await take(txn.scan('k'))])]) {
     assert.deepEqual(others.map(shared), rows.map(shared));
   }
-  assert.deepEqual(scanned[0], [Buffer.from('k0'), Buffer.from('v')]);
+  assert.deepEqual([...scanned[0]], [Buffer.from('k0'), Buffer.from('v')]);
   assert.equal(await db.getRow('none'), undefined);
 });
 

@@ -7,10 +7,6 @@ const { serializable } = require('./json.js');
 const { optionsOf } = require('./options.js');
 const { toBytes } = require('./values.js');
 
-// With these getters, a typical pair stores three fields, which V8 allocates in one step.
-const NEVER = { get: () => 0n };
-const NO_OTHERS = { get: () => othersOf() };
-
 function fieldsOf(key, { value, expiresAt, version, others }) {
   return { key, value, expiresAt, version, others: othersOf(others) };
 }
@@ -19,16 +15,35 @@ const rowsOf = (keys, rows) => rows.map((row, i) => (row.found ? serializable(fi
 
 const valuesOf = (keys, rows) => rows.map((row) => (row.found ? row.value : undefined));
 
-// The fields are not enumerable, so that the pair compares and prints as [key, value].
-// A subclass with getters would be far cheaper, but deepStrictEqual would distinguish it from an array.
-function pairOf({ key, value, expiresAt, version, others }) {
-  const pair = [key, value];
-  Object.defineProperty(pair, 'key', { value: key });
-  Object.defineProperty(pair, 'value', { value });
-  Object.defineProperty(pair, 'expiresAt', expiresAt === 0n ? NEVER : { value: expiresAt });
-  Object.defineProperty(pair, 'version', { value: version });
-  return Object.defineProperty(pair, 'others', others?.length > 0 ? { value: othersOf(others) } : NO_OTHERS);
+// A [key, value] pair whose fields are not enumerable. Defining them on a plain array would double the cost of a scan.
+class ScannedRow extends Array {
+  #expiresAt;
+  #version;
+  #others;
+
+  constructor({ key, value, expiresAt, version, others }) {
+    super(2);
+    this[0] = key;
+    this[1] = value;
+    this.#expiresAt = expiresAt;
+    this.#version = version;
+    this.#others = othersOf(others);
+  }
+
+  get key() { return this[0]; }
+
+  get value() { return this[1]; }
+
+  get expiresAt() { return this.#expiresAt; }
+
+  get version() { return this.#version; }
+
+  get others() { return this.#others; }
 }
+// So that it prints as an array, and `map` and `slice` return plain ones.
+Object.defineProperty(ScannedRow.prototype, 'constructor', { value: Array });
+
+const pairOf = (row) => new ScannedRow(row);
 
 function elements(value = '', ...surplus) {
   optionsOf('elements', surplus);
