@@ -7,6 +7,10 @@
 // RocksDB would, whose own flush truncates nothing. While writes are throttled, only that, a
 // snapshot, a full disk or a much longer log asks for one.
 //
+// A scan seeks past the old versions of each key, which takes twice as long in a memtable as in a
+// file. So after a burst of writes, the node flushes once such seeks have cost more than that will.
+// While the writes go on, the next memtable would soon be as slow.
+//
 // A full disk may allow no compaction, so level 0 only grows. From 10 files on, flushes back off
 // exponentially, to about 30 in a month. Those that can free space are counted separately, so that
 // they are prompt even after a long wait.
@@ -31,6 +35,11 @@ enum {
     PROMPT_RECLAIMS = 8,
     MEMTABLE_PERCENT = 90,
     MEMTABLE_CHECK_NS = 20000000,
+    LULL_CHECK_NS = 250000000,
+    LULL_LOG_DIVISOR = 256,  // a steady load writes more than that per check, all through a period
+    LULL_LOG_SIZE_MIN = 512 << 10,
+    LULL_LOG_SIZE_PER_SEEK = 64,  // costs as much to flush, and later to compact
+    LULL_FLUSHES_PER_PERIOD = 4,
     TABLE_AGE_NS = 200000000,  // a table that does not fill up is written at the next turn after it
 };
 
@@ -39,6 +48,21 @@ static bool memtable_is_nearly_full(struct node_schedule *self, uint64_t now_ns)
     self->memtable_check_ns = now_ns + MEMTABLE_CHECK_NS;
     const uint64_t buffered_percent = write_buffer_size(self->buffer) * 100 / self->memtable_size;
     return engine_memtable_percent(self->buffer) + buffered_percent >= MEMTABLE_PERCENT;
+}
+
+static bool scans_pay_for_flush(struct node_schedule *self, uint64_t growth, uint64_t now_ns) {
+    struct node_flush_lull *lull = &self->lull;
+    if (now_ns < lull->check_ns) { return false; }
+    const uint64_t reseeks = write_buffer_reseeks(self->buffer);
+    const uint64_t logged_size = self->logged_size + growth;
+    if (logged_size - lull->logged_size > growth / LULL_LOG_DIVISOR) { lull->reseeks = reseeks; }
+    lull->logged_size = logged_size;
+    lull->check_ns = now_ns + LULL_CHECK_NS;
+    if (growth < LULL_LOG_SIZE_MIN || reseeks - lull->reseeks < growth / LULL_LOG_SIZE_PER_SEEK) {
+        return false;
+    }
+    lull->check_ns = now_ns + self->period_ns / LULL_FLUSHES_PER_PERIOD;
+    return true;
 }
 
 // After a crash, only a leader can tell which of the unflushed entries were committed.
@@ -117,6 +141,7 @@ bool node_schedule_wants_flush(struct node_schedule *self, struct node_core *cor
     const bool has_new_catalog =
         catalog_version(node_host(core)->catalog) != self->catalog_version && !self->is_corrupt;
     return growth > self->log_size || has_new_catalog ||
+           (!is_full && !self->is_corrupt && scans_pay_for_flush(self, growth, now_ns)) ||
            now_ns >= self->flushed_ns + self->period_ns / (is_urgent ? URGENT_PERIOD_DIVISOR : 1);
 }
 

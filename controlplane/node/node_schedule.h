@@ -21,6 +21,13 @@ struct node_flush_backoff {
     uint64_t catalog_due_ns;  // when a catalog change allows an extra one of those; 0 = never
 };
 
+// The time since the last writes that were more than a trickle.
+struct node_flush_lull {
+    uint64_t check_ns;
+    uint64_t logged_size;  // at the last check
+    uint64_t reseeks;      // of the write buffer, when the lull began
+};
+
 struct node_schedule {
     struct engine *buffer;  // the write buffer of the data store
     uint64_t memtable_size;
@@ -35,6 +42,7 @@ struct node_schedule {
     uint64_t memtable_check_ns;
     uint64_t table_due_ns;
     struct node_flush_backoff backoff;
+    struct node_flush_lull lull;
 };
 
 // After true, the caller must begin a flush.

@@ -235,6 +235,10 @@ size_t write_buffer_size(struct engine *buffer) {
     return size;
 }
 
+uint64_t write_buffer_reseeks(struct engine *buffer) {
+    return atomic_load_explicit(&write_buffer__of(buffer)->reseeks, memory_order_relaxed);
+}
+
 static uint64_t ops_approximate_size(struct engine *base, enum engine_family family,
                                      struct slice start, struct slice end) {
     return engine_approximate_size(write_buffer__of(base)->store, family, start, end);

@@ -26,6 +26,8 @@ void write_buffer_discard(struct engine *buffer);
 enum write_buffer_state write_buffer_state(struct engine *buffer);
 // Returns the bytes of the tables that the store does not have yet.
 size_t write_buffer_size(struct engine *buffer);
+// Returns how often a range cursor has left a version with a seek, as scans do to pass old ones.
+uint64_t write_buffer_reseeks(struct engine *buffer);
 
 // Blocks while it writes the oldest table, if any, to the store. After an error the table stays
 // readable, and each engine_write and engine_flush retries it first and fails if that fails.

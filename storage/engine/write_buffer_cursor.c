@@ -227,7 +227,11 @@ static void step(struct cursor *self, bool backward) {
 }
 
 static void ops_seek(struct engine_cursor *base, struct slice key) {
-    seek(self_of(base), key, false);
+    struct cursor *self = self_of(base);
+    if (self->valid && !self->point && self->family == ENGINE_VERSION) {
+        atomic_fetch_add_explicit(&self->buffer->reseeks, 1, memory_order_relaxed);
+    }
+    seek(self, key, false);
 }
 
 static void ops_seek_for_prev(struct engine_cursor *base, struct slice key) {

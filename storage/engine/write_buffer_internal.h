@@ -104,7 +104,8 @@ struct write_buffer {
     struct engine *store;
     struct id_bounds *bounds;  // raised before a table is retired
     size_t table_size;
-    atomic_size_t memory;  // of all tables, including those that only cursors keep alive
+    atomic_size_t memory;      // of all tables, including those that only cursors keep alive
+    _Atomic uint64_t reseeks;  // relaxed: it orders nothing
 
     pthread_mutex_t mutex;  // guards this group; never held during a call to the store
     struct write_table *tables[WRITE_BUFFER_TABLE_COUNT];  // each may be NULL

@@ -61,6 +61,8 @@ lightcone_cc_test(
         "//controlplane/catalog",
         "//controlplane/node:node_core",
         "//dataplane/replica",
+        "//storage/engine",
+        "//storage/engine:write_buffer",
         "//tests/sim:fleet",
         "//tests/sim/disk",
         "//txn/apply",

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// Flushes on a full disk that allows no compaction. The schedule has its own, faster clock.
+// Flushes on a full disk that allows no compaction, and for scans. The schedule has its own, faster
+// clock.
 #include "controlplane/node/node_schedule.h"
 
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/replica/replica_debt.h"
 #include "dataplane/replica/replica_room.h"
+#include "storage/engine/write_buffer.h"
 #include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/fleet.h"
@@ -39,13 +41,16 @@ static int setup(void **state) {
     replica_table_set_room(node_core_table(core), REPLICA_ROOM_NONE, "full");
     set_debt(REPLICA_DEBT_SLOW);
     schedule =
-        (struct node_schedule){.log_size = NODE_FLUSH_LOG_SIZE, .period_ns = NODE_FLUSH_PERIOD_NS};
+        (struct node_schedule){.buffer = write_buffer_create(fleet->nodes[1].data_engine, 1 << 20),
+                               .log_size = NODE_FLUSH_LOG_SIZE,
+                               .period_ns = NODE_FLUSH_PERIOD_NS};
     node_schedule_note_flush(&schedule, core, now_ns);
     return 0;
 }
 
 static int teardown(void **state) {
     (void)state;
+    write_buffer_discard(schedule.buffer);
     fleet_destroy(fleet);
     return 0;
 }
@@ -153,4 +158,40 @@ TEST(test_a_corrupt_store_is_not_flushed_for_a_catalog_change) {
     assert_int_equal(flushes_in(5), 0);
     schedule.is_corrupt = false;
     assert_int_equal(flushes_in(5), 1);
+}
+
+static void pass_old_versions(uint32_t count) {
+    struct engine_cursor *cursor = engine_cursor_create(schedule.buffer, ENGINE_VERSION);
+    for (uint32_t i = 0; i <= count; i++) {
+        engine_cursor_seek(cursor, SLICE_LITERAL("\0"));
+        assert_true(engine_cursor_valid(cursor));
+    }
+    engine_cursor_destroy(cursor);
+}
+
+static void write_burst(void) {
+    schedule.logged_size -= 1 << 20;
+    schedule.lull.logged_size -= 1 << 20;
+}
+
+TEST(test_scans_over_old_versions_get_a_flush_once_the_writes_have_ended) {
+    enum { ENOUGH = 17000 };
+    replica_table_set_room(node_core_table(core), REPLICA_ROOM_ENOUGH, "");
+    set_debt(0);
+    pass_old_versions(ENOUGH);
+    assert_int_equal(flushes_in(2), 0);
+    for (int i = 0; i < 2; i++) {
+        write_burst();
+        pass_old_versions(3 * ENOUGH);
+        assert_int_equal(flushes_in(1), 0);
+    }
+    pass_old_versions(ENOUGH);
+    assert_int_equal(flushes_in(2), 0);
+    pass_old_versions(ENOUGH);
+    assert_int_equal(flushes_in(1), 1);
+    write_burst();
+    for (int i = 0; i < 10; i++) {
+        pass_old_versions(ENOUGH);
+        assert_int_equal(flushes_in(1), 0);
+    }
 }
