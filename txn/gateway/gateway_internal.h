@@ -210,8 +210,9 @@ struct gateway_read_part {
     struct hlc_ts contact;
     struct command_certificate certificate;
     struct command_bounds bounds;
-    uint32_t failure;  // its place in the read's failures, plus 1; 0 = none
-    uint32_t lock_us;  // of its story, when the request began
+    uint32_t failure;    // its place in the read's failures, plus 1; 0 = none
+    uint32_t lock_us;    // of its story, when the request began
+    bool has_full_page;  // of a count: its latest request left rows over
 };
 
 // What differs between reads of keys and reads of a range.
@@ -234,6 +235,8 @@ struct gateway_read_shape {
 };
 extern const struct gateway_read_shape gateway__read_keys;
 extern const struct gateway_read_shape gateway__read_range;
+// Divides the long parts of a count, until that many are unfinished. No request may be under way.
+NODISCARD enum status gateway__read_divide(struct gateway_read *read, uint32_t count_max);
 
 struct gateway_read {
     const struct gateway_read_shape *shape;

@@ -541,6 +541,10 @@ static void ask_part(struct gateway_read_part *part) {
 static void ask_all(struct gateway_read *read) {
     uint32_t left = reads_pages(read) ? PAGES_AT_ONCE : COMMAND_READ_KEYS_MAX;
     const uint64_t generation = read->generation;
+    if (reads_pages(read) && gateway__read_divide(read, PAGES_AT_ONCE) != STATUS_OK) {
+        end_text(read, STATUS_RESOURCE_EXHAUSTED, "out of memory for the read");
+        return;
+    }
     read->raise = HLC_ZERO;
     read->changed = false;
     read->due_ns = UINT64_MAX;

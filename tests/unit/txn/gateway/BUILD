@@ -31,6 +31,7 @@ lightcone_cc_library(
 ) for name in [
     "gateway_batch_test",
     "gateway_claim_test",
+    "gateway_count_test",
     "gateway_cutoff_test",
     "gateway_expiry_test",
     "gateway_forget_test",
