@@ -224,6 +224,23 @@ TEST(test_bulk_commits_yield_to_smaller_ones_on_their_shard) {
     assert_int_equal(admitted(GREEDY_KEY, 100, 0), 100);
 }
 
+static void scan_keys(uint32_t row_limit) {
+    struct codec_writer w = fleet_writer(fleet);
+    command_scan_encode(
+        &w, &(struct command_scan){.start = SECOND_KEY, .row_limit = row_limit, .keys_only = true});
+    assert_int_equal(fleet_call(fleet, 1, COMMAND_SCAN, SECOND_KEY), STATUS_OK);
+    fleet_run(fleet, 20);
+}
+
+// Regression: a range delete sent one commit per log sync, although it had the cluster to itself.
+TEST(test_bulk_commits_do_not_yield_to_a_long_page_of_keys) {
+    scan_keys(4096);
+    assert_int_equal(admitted(GREEDY_KEY, 10, SHARD_BULK_COST), 10);
+    drain();
+    scan_keys(1000);
+    assert_int_equal(admitted(GREEDY_KEY, 10, SHARD_BULK_COST), 1);
+}
+
 void test_program_setup(void) {
     log_set_level(LOG_LEVEL_ERROR);
 }

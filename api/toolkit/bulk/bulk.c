@@ -11,7 +11,12 @@
 
 #include <inttypes.h>
 
-enum { DELETE_OUTSTANDING = 2048, DELETE_RETRY_MS = 60000, LOOK_TIMEOUT_MS = 1000 };
+enum {
+    DELETE_OUTSTANDING = 8192,
+    DELETE_PAGE_KEYS = 4096,  // the commits would yield to a scan with smaller pages
+    DELETE_RETRY_MS = 60000,
+    LOOK_TIMEOUT_MS = 1000,
+};
 
 // A commit across a new border would take two phases.
 static void look(struct pipeline *pipeline, const struct pipeline_options *options) {
@@ -141,16 +146,20 @@ static enum cli_exit delete_row(void *ctx, const struct lc_row *row) {
 enum cli_exit bulk_delete(struct cli *cli, const struct session *session, const struct range *range,
                           uint64_t *out_count) {
     struct deleting self = {0};
-    const struct pipeline_options options = {
-        .deletes = true, .outstanding_max = DELETE_OUTSTANDING, .retry_ms = DELETE_RETRY_MS};
+    const struct pipeline_options options = {.deletes = true,
+                                             .outstanding_max = DELETE_OUTSTANDING,
+                                             .retry_ms = DELETE_RETRY_MS,
+                                             .yields = true};
     enum cli_exit exit = bulk_open(cli, session, options, &self.pipeline);
     if (exit != CLI_OK) { return exit; }
     progress_init(&self.progress, cli, "keys deleted");
     buf_init(&self.key, TEXT_BUF_MAX);
     text_add(&self.key,
              slice_make((uint8_t[SHARD_KEYSPACE_PREFIX_SIZE]){0}, SHARD_KEYSPACE_PREFIX_SIZE));
-    exit = range_walk(cli, session, range,
-                      &(struct range_walk){.keys_only = true, .row = delete_row, .ctx = &self});
+    exit = range_walk(
+        cli, session, range,
+        &(struct range_walk){
+            .keys_only = true, .page_rows = DELETE_PAGE_KEYS, .row = delete_row, .ctx = &self});
     progress_end(&self.progress);
     buf_deinit(&self.key);
     struct pipeline_stats stats;
