@@ -404,6 +404,8 @@ struct mvcc_reader *participant__loop_reader(struct participant *self);
 void participant__loop_reader_end(struct participant *self);
 // Returns whether a scan starts where a long job's page recently ended, and forgets that position.
 bool participant__continues_long_scan(struct participant_exec *self);
+// Returns whether a read has more keys than the loop, or a batch, would look up.
+bool participant__has_many_keys(const struct participant_exec *self);
 // Has a job make the walk, and gives it the walk's rows. True when there is no room for one: *out
 // says so.
 NODISCARD bool participant__job_start(struct participant_exec *self,

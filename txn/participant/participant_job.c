@@ -123,6 +123,13 @@ bool participant__continues_long_scan(struct participant_exec *self) {
     return true;
 }
 
+bool participant__has_many_keys(const struct participant_exec *self) {
+    struct command_read_reader reader;
+    return command_traits(self->kind).subject == COMMAND_OF_KEYS &&
+           apply_jobs(self->participant->config.apply) != NULL &&
+           command_read_open(&reader, self->payload) == STATUS_OK && reader.key_count > SHORT_STEPS;
+}
+
 struct participant_job *participant__job_create(struct participant_exec *exec,
                                                 const struct participant_walk *walk,
                                                 enum job_rank rank) {

@@ -319,6 +319,9 @@ static bool read_versions(struct participant_exec *self, struct replica *replica
                                     .contact = self->contact,
                                     .gc = self->gc,
                                     .rows = participant__buf_take(self->participant)};
+    if (participant__has_many_keys(self)) {
+        return participant__job_start(self, &walk, false, out);
+    }
     if (participant__batch_add(self, &walk)) { return false; }
     walk.reader = participant__loop_reader(self->participant);
     if (participant__continues_long_scan(self)) {

@@ -193,6 +193,20 @@ TEST(test_cached_read_needs_no_job) {
     assert_int_equal(mark_count("participant.job"), 0);
 }
 
+TEST(test_read_of_many_keys_wastes_no_lookups_on_the_loop) {
+    struct slice keys[COMMAND_READ_KEYS_MAX];
+    for (uint32_t i = 0; i < COMMAND_READ_KEYS_MAX; i++) {
+        keys[i] = KEY("a");
+    }
+    cold = false;
+    world_read(node(1), fresh(), KEY("a"),
+               &(struct command_read){.keys = keys, .key_count = COMMAND_READ_KEYS_MAX});
+    assert_false(node(1)->participant->cache.spent);
+    assert_int_equal(jobs.accepted[JOB_SHORT], 1);
+    fake_jobs_finish(&jobs);
+    ends_with(STATUS_OK);
+}
+
 TEST(test_read_keeps_its_snapshot_while_writes_go_on) {
     for (uint32_t gateway = 1; gateway <= WORLD_NODES; gateway += 3) {
         (void)put(KEY("a"), "before");

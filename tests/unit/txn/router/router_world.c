@@ -553,8 +553,10 @@ void world_read_within(struct world_node *node, struct world_call *call, struct 
                        const struct command_read *options, uint64_t ms) {
     struct codec_writer w = prepare(node, call, COMMAND_READ, ms);
     struct command_read read = options != NULL ? *options : (struct command_read){0};
-    read.key_count = 1;
-    read.keys = &key;
+    if (read.key_count == 0) {
+        read.key_count = 1;
+        read.keys = &key;
+    }
     command_read_encode(&w, &read);
     call->call.key = key;
     start(node, call);
