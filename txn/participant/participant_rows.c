@@ -15,7 +15,8 @@
 
 #include <string.h>
 
-enum { ROW_OVERHEAD = 36 };  // of a row of a scan, encoded here or for a client, at most
+enum { ROW_OVERHEAD = 36 };           // of a row of a scan, encoded here or for a client, at most
+enum { PASSED_SIZE_MAX = 32 << 20 };  // of the values that a page reads without returning them
 
 // --- What a snapshot may miss ---
 
@@ -132,6 +133,7 @@ struct page {
     const struct command_scan *scan;
     struct codec_writer w;
     uint32_t rows;
+    size_t passed_size;
     bool counts;  // the number of the rows stands for them
     bool full;    // stopped with a row left over
     bool omits_meta;
@@ -152,7 +154,8 @@ static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *v
     const struct slice writers = self->scan->writers ? version->writers : SLICE_EMPTY;
     const size_t size =
         self->w.buf->size + key.size + value.size + meta.size + writers.size + ROW_OVERHEAD;
-    if (self->rows == self->scan->row_limit || (self->rows > 0 && size > COMMAND_SCAN_BYTES_MAX)) {
+    if (self->rows == self->scan->row_limit || self->passed_size >= PASSED_SIZE_MAX ||
+        (self->rows > 0 && size > COMMAND_SCAN_BYTES_MAX)) {
         // Forward the next page begins with this row; backwards it ends before the last one given.
         self->full = true;
         if (!self->scan->reverse) { set_resume(self, key); }
@@ -169,6 +172,7 @@ static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *v
     if (self->scan->types) { row.type = type_of(version); }
     if (!self->counts) { command_scan_row_encode(&self->w, &row); }
     self->rows++;
+    self->passed_size += version->value.size - value.size;
     if (self->scan->reverse) { set_resume(self, key); }
     return self->w.status == STATUS_OK;
 }
