@@ -8,23 +8,45 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
+
+enum { SIZE_SIZE = 8, JOINED_SIZE_MAX = 1024 };
 
 void digest_init(struct digest *self) {
     *self = (struct digest){0};
 }
 
-static uint32_t extend(uint32_t crc, struct slice part) {
-    uint8_t size[8];
-    for (size_t i = 0; i < sizeof(size); i++) {
-        size[i] = (uint8_t)((uint64_t)part.size >> (8 * i));
+static uint8_t *put_size(uint8_t *out, size_t size) {
+    for (size_t i = 0; i < SIZE_SIZE; i++) {
+        out[i] = (uint8_t)((uint64_t)size >> (8 * i));
     }
+    return out + SIZE_SIZE;
+}
+
+static uint8_t *put_part(uint8_t *out, struct slice part) {
+    out = put_size(out, part.size);
+    if (part.size > 0) { memcpy(out, part.data, part.size); }
+    return out + part.size;
+}
+
+static uint32_t extend(uint32_t crc, struct slice part) {
+    uint8_t size[SIZE_SIZE];
+    (void)put_size(size, part.size);
     return crc32c_extend(crc32c_extend(crc, slice_make(size, sizeof(size))), part);
+}
+
+// A call to the CRC costs more than copying a small row.
+static uint32_t extend_by_row(uint32_t crc, struct slice key, struct slice value) {
+    uint8_t joined[SIZE_SIZE + SIZE_SIZE + JOINED_SIZE_MAX];
+    if (key.size + value.size > JOINED_SIZE_MAX) { return extend(extend(crc, key), value); }
+    const uint8_t *end = put_part(put_part(joined, key), value);
+    return crc32c_extend(crc, slice_make(joined, (size_t)(end - joined)));
 }
 
 void digest_add(struct digest *self, struct slice key, struct slice value) {
     self->rows++;
     self->bytes += key.size + value.size;
-    self->crc = extend(extend(self->crc, key), value);
+    self->crc = extend_by_row(self->crc, key, value);
     self->hash = hash64(value, hash64(key, self->hash));
 }
 

@@ -2,6 +2,8 @@
 // Digests tell different contents apart.
 #include "api/toolkit/formats/digest.h"
 
+#include "dataplane/base/checksum.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -51,10 +53,26 @@ static void test_digest_counts_bytes(void **state) {
     assert_int_equal(digest.bytes, 8);
 }
 
+// Goal: backups store the CRC, so it covers the same bytes for rows of any size.
+static void test_digest_crc_covers_each_size_and_part(void **state) {
+    (void)state;
+    uint8_t row[8 + 1 + 8 + 1100] = {[0] = 1, [8] = 'k'};
+    memset(row + 17, 'v', sizeof(row) - 17);
+    for (size_t size = 0; size <= sizeof(row) - 17; size++) {
+        struct digest digest;
+        row[9] = (uint8_t)size;
+        row[10] = (uint8_t)(size >> 8);
+        digest_init(&digest);
+        digest_add(&digest, SLICE_LITERAL("k"), slice_make(row + 17, size));
+        assert_int_equal(digest.crc, crc32c_extend(0, slice_make(row, 17 + size)));
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_digest_add_depends_on_borders_and_order),
         cmocka_unit_test(test_digest_counts_bytes),
+        cmocka_unit_test(test_digest_crc_covers_each_size_and_part),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
