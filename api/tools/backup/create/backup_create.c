@@ -331,41 +331,48 @@ static uint64_t last_inherited(const struct creating *self) {
     return hlc_add_us(last, BACKUP_OUTCOME_KEPT_US).v > self->backup->timestamp ? last.v : 0;
 }
 
+struct record_copy {
+    struct backup_manifest *view;
+    struct backup_writer *writer;
+    struct backup_throttle throttle;
+    struct progress progress;
+    uint64_t inherited;
+    bool has_inherited;
+    uint64_t last_outcome;
+};
+
+static enum status copy_record(void *ctx, const struct store_row *row, struct err *err) {
+    struct record_copy *self = ctx;
+    const bool is_outcome = !backup_record_is_message(row);
+    if (is_outcome && row->version > self->last_outcome) { self->last_outcome = row->version; }
+    if (is_outcome && row->version == self->inherited) {
+        self->has_inherited = true;
+        return STATUS_OK;
+    }
+    backup_row_digest(&self->view->state, row);
+    const enum status st = backup_writer_add(self->writer, row, err);
+    backup_throttle(&self->throttle, row);
+    progress_show(&self->progress, self->view->state.rows, 0);
+    return st;
+}
+
 // Leaves the outcomes up to `inherited` to the parent. If a reset of the nodes undid any of them,
 // it undid the newest. So *out_valid says whether the cluster still has that one.
 static enum status copy_records(struct creating *self, struct backup_manifest *view,
                                 uint64_t inherited, bool *out_valid) {
-    uint64_t last = 0;
-    *out_valid = inherited == 0;
     self->backup->records.outcomes_after = inherited != 0 ? inherited - 1 : 0;
-    struct store_source *live = backup_records_of(self->spec->session, self->backup);
-    struct backup_writer *writer = backup_writer_create(view, self->spec->object_size);
-    struct backup_throttle throttle = {.rate = self->spec->rate};
-    struct progress progress;
-    enum status st = STATUS_OK;
-    progress_init(&progress, self->cli, "records");
-    while (st == STATUS_OK) {
-        struct store_row row;
-        st = live->next(live, &row, self->err);
-        if (st != STATUS_OK || row.key.size == 0) { break; }
-        const bool is_outcome = !backup_record_is_message(&row);
-        if (is_outcome && row.version > last) { last = row.version; }
-        if (is_outcome && row.version == inherited) {
-            *out_valid = true;
-            continue;
-        }
-        backup_row_digest(&view->state, &row);
-        st = backup_writer_add(writer, &row, self->err);
-        backup_throttle(&throttle, &row);
-        progress_show(&progress, view->state.rows, 0);
-    }
-    progress_end(&progress);
-    if (st == STATUS_OK) { st = backup_writer_finish(writer, self->err); }
-    backup_writer_destroy(writer);
-    live->close(live);
+    struct record_copy copy = {view, backup_writer_create(view, self->spec->object_size),
+                               .throttle = {.rate = self->spec->rate}, .inherited = inherited};
+    progress_init(&copy.progress, self->cli, "records");
+    enum status st =
+        backup_records_visit(self->spec->session, self->backup, copy_record, &copy, self->err);
+    progress_end(&copy.progress);
+    if (st == STATUS_OK) { st = backup_writer_finish(copy.writer, self->err); }
+    backup_writer_destroy(copy.writer);
     bytes_unref(view->last_key);
     (void)json_object_set_new(self->backup->definition, LAST_OUTCOME,
-                              backup_json_from_number(last));
+                              backup_json_from_number(copy.last_outcome));
+    *out_valid = inherited == 0 || copy.has_inherited;
     return st;
 }
 

@@ -124,6 +124,12 @@ NODISCARD enum status backup_records_import(struct cli *cli, const struct sessio
 // Where no pin has kept it, yields what is still there and sets backup->records.inexact.
 struct store_source *backup_records_of(const struct session *session,
                                        struct backup_manifest *backup);
+// Visits the same records, and reads several shards at once. `visit` runs on any thread, but on
+// one at a time.
+typedef enum status (*backup_record_fn)(void *ctx, const struct store_row *row, struct err *err);
+NODISCARD enum status backup_records_visit(const struct session *session,
+                                           struct backup_manifest *backup, backup_record_fn visit,
+                                           void *ctx, struct err *err);
 bool backup_record_is_message(const struct store_row *row);
 
 // --- Grants, tokens and revoked certificates, saved as JSON arrays.
