@@ -29,6 +29,12 @@ void row_scan_rewind(struct row_scan *self) {
     buf_reset(&self->after);
 }
 
+void row_scan_omit_values(struct row_scan *self, bool omits) {
+    lc_scan_close(self->scan);
+    self->scan = NULL;
+    self->omits_values = omits;
+}
+
 bool row_scan_retries(enum status st, uint64_t begin_ns) {
     const bool retries = (status_is_retryable(st) || st == STATUS_DEADLINE_EXCEEDED) &&
                          progress_now_ns() < begin_ns + RETRY_NS;
@@ -44,6 +50,7 @@ static enum status read_row(struct row_scan *self, const struct lc_row **out, st
                                                                           : self->start,
                                             .end = self->end,
                                             .page_rows = PAGE_ROWS,
+                                            .keys_only = self->omits_values,
                                             .consistency = self->at != 0 ? LC_AT : LC_STRONG,
                                             .at = self->at};
     enum status st = STATUS_OK;
@@ -66,7 +73,7 @@ static enum status read_row(struct row_scan *self, const struct lc_row **out, st
 enum status row_scan_next(struct row_scan *self, const struct lc_row **out, struct err *err) {
     const uint64_t begin_ns = progress_now_ns();
     enum status st = read_row(self, out, err);
-    while (row_scan_retries(st, begin_ns)) {
+    while (!self->omits_values && row_scan_retries(st, begin_ns)) {
         session_note_retry(self->session, err);
         st = read_row(self, out, err);
     }

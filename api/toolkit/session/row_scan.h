@@ -16,6 +16,7 @@ struct row_scan {
     struct slice end;
     bool has_home_state;
     // Private.
+    bool omits_values;
     struct lc_scan *scan;
     struct buf after;
 };
@@ -26,6 +27,9 @@ void row_scan_deinit(struct row_scan *self);
 // *out is valid until the next call, and NULL after the last row.
 NODISCARD enum status row_scan_next(struct row_scan *self, const struct lc_row **out,
                                     struct err *err);
+// Applies from the next row on, and ends the view of the current one. A scan without values is not
+// retried, so that the caller can fall back to one with them.
+void row_scan_omit_values(struct row_scan *self, bool omits);
 // Returns to `start`.
 void row_scan_rewind(struct row_scan *self);
 

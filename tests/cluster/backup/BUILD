@@ -60,7 +60,17 @@ cluster_suite(
             "KeepTest.test_the_alert_for_damage_ends_after_a_swap",
             "QuarterTest",
         ],
-        "backup_test": ["BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split"],
+        "backup_test": [
+            "BackupTest.test_a_slow_or_failed_backup_stops_the_journal",
+            "BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split",
+        ],
+        "incremental_test": [
+            "ChangeTest.test_a_failed_scan_of_keys_is_continued_with_values",
+            "ChangeTest.test_an_expired_row_is_gone",
+            "ChangeTest.test_changed_values_may_exceed_one_read",
+            "ChangeTest.test_values_are_scanned_only_where_many_have_changed",
+            "HistoryTest",
+        ],
         "prefix_test": [
             "InterruptionTest.test_a_run_that_wakes_late_changes_nothing",
             "InterruptionTest.test_abort_in_every_phase",

@@ -143,6 +143,21 @@ class BackupTest(unittest.TestCase):
         self.refused("is missing", "backup", "restore", self.dir, "--into", "never")
         self.assertIsNone(self.create("--since", "last")["parent"])
 
+    def test_a_slow_or_failed_backup_stops_the_journal(self):
+        keyspace, = (item for item in self.ask("keyspace", "list")["keyspaces"] if item["name"] == self.name)
+
+        def journals():
+            request = pb.ShardRetainRequest(keyspace_id=keyspace["id"])
+            return [pin.effects for pin in self.node.admin.ShardRetain(request, timeout=10).pins]
+        self.fill(2000)
+        first = self.create()
+        (self.dir / first["id"] / "000001.rows").write_bytes(b"damaged")
+        self.refused("000001.rows", "backup", "create", self.name, "--to", self.dir, "--since", "last")
+        self.assertEqual(journals(), [False])
+        self.start("backup", "create", self.name, "--to", self.dir, "--rate", "4k")
+        wait(lambda: True in journals())
+        wait(lambda: journals() == [False, False], 60)
+
     def break_off(self, *words):
         saving = self.start("backup", "create", self.name, "--to", self.dir, "--rate", "100k", "--object-size", "20k", *words)
         wait(lambda: self.dir.exists() and any(not item["finished"] and item["objects"] > 2

@@ -3,10 +3,11 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "create",
-    srcs = glob(["*.c"]),
+    srcs = glob(["*.c"]) + ["backup_pairs.h"],
     hdrs = ["backup_create.h"],
     visibility = ["//api/tools:users"],
     deps = [
+        "//api/client",
         "//api/toolkit/base",
         "//api/toolkit/session",
         "//api/tools/backup/format",

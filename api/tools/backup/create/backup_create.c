@@ -7,10 +7,10 @@
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/home.h"
 #include "api/toolkit/session/retain.h"
+#include "api/tools/backup/create/backup_pairs.h"
 #include "api/tools/backup/format/backup_format.h"
 #include "api/tools/backup/format/backup_legacy.h"
 #include "api/tools/backup/live/backup_live.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"
@@ -21,7 +21,10 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define LAST_OUTCOME "last_outcome"
+#define LAST_OUTCOME    "last_outcome"
+#define JOURNAL_KEPT_NS UINT64_C(10000000000)  // after the records are saved
+
+enum { ROWS_PER_CLOCK_READ = 64 };
 
 struct creating {
     struct cli *cli;
@@ -29,8 +32,6 @@ struct creating {
     struct backup_manifest *backup;
     bool owns_pin;
     struct backup_writer *writer;
-    struct store_source *parent;  // NULL for a full backup
-    struct store_row old;         // at which the parent stands
     struct err *err;
 };
 
@@ -41,6 +42,15 @@ uint64_t backup_pin_alias(uint64_t pin, uint64_t timestamp) {
 static enum status pin(const struct creating *self, struct backup_manifest *backup) {
     backup->pin_effects = !backup->records.saved && !self->spec->rows_only;
     return self->owns_pin ? backup_keep_pin(self->spec->session, backup, self->err) : STATUS_OK;
+}
+
+// It takes an entry in each shard's log, which a short backup saves by releasing its pin instead.
+static void end_journals(const struct creating *self) {
+    if (!self->backup->pin_effects || !self->backup->records.saved) { return; }
+    struct err ignored;
+    struct creating quiet = *self;
+    quiet.err = &ignored;
+    (void)!pin(&quiet, self->backup);  // a journal that stays only costs space
 }
 
 static void release(const struct creating *self, const struct backup_manifest *backup) {
@@ -227,52 +237,56 @@ static enum status begin(struct creating *self) {
 
 // --- The rows
 
-static enum status step_parent(struct creating *self) {
-    ASSERT(self->parent != NULL);
-    return self->parent->next(self->parent, &self->old, self->err);
-}
-
-static enum status open_parent(struct creating *self) {
+static enum status open_parent(const struct creating *self, struct backup_pairs_spec *out) {
     if (self->backup->parent[0] == '\0') { return STATUS_OK; }
-    const struct backup_manifest *parent =
-        backup_inventory_find(self->spec->inventory, self->backup->parent);
-    if (parent == NULL) {
+    out->parent = backup_inventory_find(self->spec->inventory, self->backup->parent);
+    if (out->parent == NULL) {
         return err_set(self->err, STATUS_NOT_FOUND, "its parent %s is missing",
                        self->backup->parent);
     }
-    enum status st = backup_source_open(self->spec->inventory, parent, &self->parent, self->err);
-    for (bool done = st != STATUS_OK; !done;) {
-        st = step_parent(self);
-        done = st != STATUS_OK || self->old.key.size == 0 ||
-               slice_compare(self->old.key, bytes_slice(self->backup->last_key)) > 0;
-    }
-    return st;
+    return backup_source_open(self->spec->inventory, out->parent, &out->old, self->err);
 }
 
-// Writes that the parent's keys below `key` are gone; all that are left for an empty key.
-static enum status write_gone(struct creating *self, struct slice key) {
-    enum status st = STATUS_OK;
-    while (st == STATUS_OK && self->old.key.size > 0 &&
-           (key.size == 0 || slice_compare(self->old.key, key) < 0)) {
-        const struct store_row gone = {.key = self->old.key, .gone = true};
-        st = backup_writer_add(self->writer, &gone, self->err);
-        if (st == STATUS_OK) { st = step_parent(self); }
+static enum status write_pair(struct creating *self, const struct backup_pair *pair) {
+    const struct store_row *old = &pair->old;
+    const struct store_row *now = &pair->now;
+    if (now->key.size == 0) {
+        const struct store_row gone = {.key = old->key, .gone = true};
+        return backup_writer_add(self->writer, &gone, self->err);
     }
-    return st;
-}
-
-static enum status write_row(struct creating *self, const struct store_row *row) {
-    backup_row_digest(&self->backup->state, row);
-    self->backup->ending_rows += row->expires_at != 0;
-    if (!slice_equal(self->old.key, row->key)) {
-        return backup_writer_add(self->writer, row, self->err);
-    }
+    if (self->spec->on_row != NULL) { self->spec->on_row(self->spec->ctx); }
+    backup_row_digest(&self->backup->state, now);
+    self->backup->ending_rows += now->expires_at != 0;
     // A restore infers from a home's versions which of its writes another home may lack.
-    const bool same =
-        store_rows_equal(&self->old, row) && slice_equal(self->old.state, row->state) &&
-        (self->old.version == row->version || !shard_is_home(self->backup->keyspace_id));
-    const enum status st = same ? STATUS_OK : backup_writer_add(self->writer, row, self->err);
-    return st == STATUS_OK ? step_parent(self) : st;
+    const bool same = pair->is_borrowed ||
+                      (store_rows_equal(old, now) && slice_equal(old->state, now->state) &&
+                       (old->version == now->version || !shard_is_home(self->backup->keyspace_id)));
+    return same ? STATUS_OK : backup_writer_add(self->writer, now, self->err);
+}
+
+static enum status write_pairs(struct creating *self, const struct backup_pairs_spec *sources) {
+    struct backup_pairs *pairs = backup_pairs_create(sources);
+    struct backup_throttle throttle = {.rate = self->spec->rate};
+    struct progress progress;
+    enum status st = STATUS_OK;
+    progress_init(&progress, self->cli, "rows");
+    const uint64_t journal_end_ns = progress_now_ns() + JOURNAL_KEPT_NS;
+    for (uint64_t count = 0; st == STATUS_OK; count++) {
+        if (count % ROWS_PER_CLOCK_READ == 0 && progress_now_ns() >= journal_end_ns) {
+            end_journals(self);
+        }
+        struct backup_pair pair;
+        st = backup_pairs_next(pairs, &pair, self->err);
+        if (st != STATUS_OK || (pair.old.key.size == 0 && pair.now.key.size == 0)) { break; }
+        st = write_pair(self, &pair);
+        // A node reads even the values that it does not send, which is about half of its work.
+        if (pair.is_borrowed) { pair.now.value.size /= 2; }
+        backup_throttle(&throttle, &pair.now);
+        progress_show(&progress, self->backup->state.rows, 0);
+    }
+    progress_end(&progress);
+    backup_pairs_destroy(pairs);
+    return st;
 }
 
 // A follower's pin is older than the backup, but only later moved to its timestamp. Reading the
@@ -293,26 +307,14 @@ static enum status copy(struct creating *self) {
                                      .definition = self->backup->definition};
     struct store_source *live =
         backup_live_open(self->spec->session, &moment, bytes_slice(self->backup->last_key));
-    struct backup_throttle throttle = {.rate = self->spec->rate};
-    struct progress progress;
-    progress_init(&progress, self->cli, "rows");
-    enum status st = open_parent(self);
-    while (st == STATUS_OK) {
-        struct store_row row;
-        st = live->next(live, &row, self->err);
-        if (st == STATUS_OK) { st = write_gone(self, row.key); }
-        if (st != STATUS_OK || row.key.size == 0) { break; }
-        if (self->spec->on_row != NULL) { self->spec->on_row(self->spec->ctx); }
-        st = write_row(self, &row);
-        backup_throttle(&throttle, &row);
-        progress_show(&progress, self->backup->state.rows, 0);
-    }
-    progress_end(&progress);
+    struct backup_pairs_spec sources = {self->spec->session, self->backup, .live = live};
+    enum status st = open_parent(self, &sources);
+    if (st == STATUS_OK) { st = write_pairs(self, &sources); }
     const uint64_t omitted = backup_live_rows_with_others(live);
     home_warn_of_omitted(self->cli, self->backup->keyspace, omitted);
     if (omitted > 0) { cli_json_u64(self->backup->definition, "rows_with_others", omitted); }
     live->close(live);
-    if (self->parent != NULL) { self->parent->close(self->parent); }
+    if (sources.old != NULL) { sources.old->close(sources.old); }
     if (st == STATUS_OK) { st = check_history(self); }
     return st == STATUS_OK ? backup_writer_finish(self->writer, self->err) : st;
 }
@@ -422,7 +424,6 @@ static enum status save_records(struct creating *self) {
         // The pin may be lost, but no row depends on it yet.
         if (self->owns_pin) { (void)!backup_pin(self->spec->session, backup, self->err); }
     }
-    (void)!pin(self, backup);  // a journal that stays only costs space
     return STATUS_OK;
 }
 
@@ -439,10 +440,12 @@ enum status backup_create(struct cli *cli, const struct backup_create *spec,
     if (st == STATUS_OK && out->object_count == 0) {
         st = backup_home_read_progress(spec->session, out, err);
     }
-    if (st != STATUS_OK) { return st; }
-    self.writer = backup_writer_create(out, spec->object_size);
-    st = copy(&self);
-    backup_writer_destroy(self.writer);
+    if (st == STATUS_OK) {
+        self.writer = backup_writer_create(out, spec->object_size);
+        st = copy(&self);
+        backup_writer_destroy(self.writer);
+    }
+    if (st != STATUS_OK && !backup_is_unavailable(st)) { end_journals(&self); }
     if (st == STATUS_OK && self.owns_pin) { release(&self, out); }
     return st;
 }

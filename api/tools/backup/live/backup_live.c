@@ -193,6 +193,10 @@ void backup_live_limit(struct store_source *source, struct slice start, struct s
     self->scan.end = end;
 }
 
+void backup_live_omit_values(struct store_source *source, bool omits) {
+    row_scan_omit_values(&((struct live *)source)->scan, omits);
+}
+
 uint64_t backup_live_rows_with_others(const struct store_source *source) {
     return ((const struct live *)source)->with_others_max;
 }

@@ -80,8 +80,11 @@ NODISCARD enum status backup_keep_pin(const struct session *session, struct back
 // without a backup the newest of each page. They have their state if the backup has a progress.
 struct store_source *backup_live_open(const struct session *session, struct backup_manifest *backup,
                                       struct slice after);
-// Limits such a source to a range before it is read. It borrows the bounds; empty = unbounded.
+// Limits such a source to a range before it is read or rewound. It borrows the bounds; empty =
+// unbounded.
 void backup_live_limit(struct store_source *source, struct slice start, struct slice end);
+// Calls row_scan_omit_values for such a source.
+void backup_live_omit_values(struct store_source *source, bool omits);
 // CORRUPT: the session's keyspace had other rows at the backup's timestamp.
 NODISCARD enum status backup_compare_live(struct cli *cli, const struct session *session,
                                           const struct backup_manifest *backup, struct err *err);
