@@ -143,7 +143,10 @@ static void arm(struct loop *self) {
     uint64_t suspended_ns = loop_suspended_ns();
     uint64_t due_ns = self->deadline_ns > suspended_ns ? self->deadline_ns - suspended_ns : 0;
     uint64_t due_ms = due_ns / NS_PER_MS + (due_ns % NS_PER_MS != 0);
-    int rc = uv_timer_start(&self->timer, on_timer, due_ms > now_ms ? due_ms - now_ms : 0, 0);
+    // Work that has only yielded to the next turn must not wait for the next millisecond.
+    const bool is_due =
+        due_ms <= now_ms || (due_ms == now_ms + 1 && self->deadline_ns <= loop_monotonic_ns());
+    int rc = uv_timer_start(&self->timer, on_timer, is_due ? 0 : due_ms - now_ms, 0);
     ASSERT(rc == 0);
 }
 

@@ -215,6 +215,40 @@ static void test_loop_past_deadline_takes_a_turn_each(void **state) {
     loop_destroy(f.loop);
 }
 
+struct yielder {
+    struct loop_task task;  // first
+    struct loop *loop;
+    uint32_t turns;
+    uint32_t deadlines;
+};
+
+// The task keeps the loop from sleeping, so only a timer that is due fires in the next turn.
+static void yield_in_turn(void *ctx) {
+    struct yielder *self = ctx;
+    if (++self->turns == 50) { loop_stop(self->loop); }
+    loop_set_deadline(self->loop, loop_monotonic_ns());
+    assert_int_equal(loop_post(self->loop, &self->task), STATUS_OK);
+}
+
+static void count_deadline(void *ctx) {
+    ((struct yielder *)ctx)->deadlines++;
+}
+
+static void do_nothing(struct loop_task *task) {
+    (void)task;
+}
+
+// Regression: a deadline that had just passed waited for the next millisecond.
+static void test_loop_present_deadline_fires_in_the_next_turn(void **state) {
+    (void)state;
+    struct yielder f = {.task.run = do_nothing};
+    const struct loop_config config = {"test", 0, {&f, yield_in_turn, count_deadline, NULL}};
+    assert_int_equal(loop_create(&config, &f.loop, NULL), STATUS_OK);
+    loop_run(f.loop);
+    assert_in_range(f.deadlines, f.turns - 1, f.turns);
+    loop_destroy(f.loop);
+}
+
 // Goal: the last call counts: an unset deadline does not fire.
 static void test_loop_deadline_unset_does_not_fire(void **state) {
     (void)state;
@@ -358,6 +392,7 @@ int main(void) {
         cmocka_unit_test(test_loop_post_over_maximum_refuses),
         cmocka_unit_test(test_loop_deadline_is_never_early),
         cmocka_unit_test(test_loop_past_deadline_takes_a_turn_each),
+        cmocka_unit_test(test_loop_present_deadline_fires_in_the_next_turn),
         cmocka_unit_test(test_loop_deadline_unset_does_not_fire),
         cmocka_unit_test(test_loop_clocks_and_randomness_work),
         cmocka_unit_test(test_loop_sleeps_are_noticed_once),
