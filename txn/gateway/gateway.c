@@ -45,6 +45,7 @@ struct gateway *gateway_create(const struct gateway_config *config) {
     gateway_split_init(&self->split);
     heap_init(&self->txn_timers);
     heap_init(&self->read_timers);
+    heap_init(&self->yielded_reads);
     heap_init(&self->batch_timers);
     heap_init(&self->claim_timers);
     heap_init(&self->rate.timers);
@@ -94,6 +95,7 @@ void gateway_destroy(struct gateway *self) {
     gateway_split_deinit(&self->split);
     heap_deinit(&self->txn_timers);
     heap_deinit(&self->read_timers);
+    heap_deinit(&self->yielded_reads);
     heap_deinit(&self->batch_timers);
     heap_deinit(&self->claim_timers);
     buf_deinit(&self->scratch);
@@ -251,7 +253,7 @@ void gateway_cancel(struct gateway *self, struct router_call *call) {
 
 // --- Time ---
 
-uint64_t gateway_deadline_ns(const struct gateway *self) {
+static uint64_t work_deadline_ns(const struct gateway *self) {
     const uint64_t timers =
         min_u64(timers_deadline_ns(&self->txn_timers), timers_deadline_ns(&self->read_timers));
     const uint64_t waits =
@@ -262,6 +264,10 @@ uint64_t gateway_deadline_ns(const struct gateway *self) {
         min_u64(gateway__forget_deadline(self), timers_deadline_ns(&self->rate.timers));
     const uint64_t ticks = timers_deadline_ns(&self->strict.timers);
     return min_u64(min_u64(min_u64(sends, waits), min_u64(timers, others)), ticks);
+}
+
+uint64_t gateway_deadline_ns(const struct gateway *self) {
+    return min_u64(work_deadline_ns(self), timers_deadline_ns(&self->yielded_reads));
 }
 
 static void fire_txns(struct gateway *self, uint64_t now_ns) {
@@ -283,8 +289,7 @@ static void fire_reads(struct gateway *self, uint64_t now_ns) {
     }
 }
 
-void gateway_on_time(struct gateway *self) {
-    const uint64_t now = gateway__now(self);
+static void do_due_work(struct gateway *self, uint64_t now) {
     const bool before = self->may_start;
     self->may_start = true;
     gateway__admit_on_time(self, now);
@@ -300,10 +305,17 @@ void gateway_on_time(struct gateway *self) {
     self->may_start = before;
 }
 
+void gateway_on_time(struct gateway *self) {
+    const uint64_t now = gateway__now(self);
+    (void)timers_fire(&self->yielded_reads, now);
+    do_due_work(self, now);
+}
+
 bool gateway_turn(struct gateway *self) {
     const bool released = gateway__admit_turn(self);
-    if (gateway_deadline_ns(self) > gateway__now(self)) { return released; }
-    gateway_on_time(self);
+    const uint64_t now = gateway__now(self);
+    if (work_deadline_ns(self) > now) { return released; }
+    do_due_work(self, now);
     return true;
 }
 

@@ -243,6 +243,7 @@ struct gateway_read {
     struct gateway *gateway;
     uint32_t place;
     struct heap_node timer;
+    struct timer next_turn;     // set while the round has yielded
     struct gateway_read *next;  // free list
     struct router_call *call;   // NULL = free
     uint64_t generation;        // changes when a call ends
@@ -363,6 +364,7 @@ struct gateway {
     struct gateway_txn *txns_free;
     struct gateway_txn *buckets[GATEWAY_BUCKETS];
     struct heap read_timers;
+    struct heap yielded_reads;    // timers that gateway_turn does not fire
     struct gateway_read **reads;  // txns_max
     uint32_t read_count;
     struct fair_pool read_pool;

@@ -27,7 +27,6 @@
 enum {
     REQUEST_SIZE_MAX = COMMAND_READ_KEYS_MAX * (SHARD_KEY_SIZE_MAX + 4) + 64,
     PAGES_AT_ONCE = 4,
-    PAGE_PAUSE_NS = 1000000,  // after pages that ran on the loop, which then serves others
 };
 
 // --- Pool ---
@@ -86,6 +85,7 @@ static void end(struct gateway_read *read, const struct router_result *result) {
     read->generation++;
     cancel_parts(read);
     heap_remove(&self->read_timers, &read->timer);
+    timer_stop(&self->yielded_reads, &read->next_turn);
     empty_parts(read);
     fair_pool_release(&self->read_pool, read->owner, 1);
     read->next = self->reads_free;
@@ -123,7 +123,8 @@ void gateway__read_check(const struct gateway_read *read) {
     }
     ASSERT_IF(read->call == NULL, calling == 0);
     ASSERT_IF(read->call != NULL, calling == read->calling);
-    ASSERT_IF(read->call != NULL, (read->due_ns == UINT64_MAX) == (calling > 0));
+    ASSERT_IF(read->call != NULL,
+              (read->due_ns == UINT64_MAX) == (calling > 0 || heap_has(&read->next_turn.node)));
 }
 
 struct gateway_read *gateway__read_of_call(const struct gateway *self,
@@ -362,7 +363,14 @@ static void choose_closed(struct gateway_read *read) {
     }
 }
 
-static void end_round(struct gateway_read *read, uint64_t pause_ns) {
+static void resume(void *ctx) {
+    struct gateway_read *read = ctx;
+    read->due_ns = 0;
+    set_timer(read);
+}
+
+// After pages that ran on the loop, the next ones wait until it has served others.
+static void end_round(struct gateway_read *read, bool ran_on_loop) {
     if (read->stale) {
         MARK("gateway.read_recut");
         begin_round(read, GATEWAY_READ_SPLIT);
@@ -370,8 +378,13 @@ static void end_round(struct gateway_read *read, uint64_t pause_ns) {
     }
     for (uint32_t i = 0; i < read->part_count; i++) {
         if (read->parts[i].has_rows) { continue; }
-        read->due_ns = gateway__now(read->gateway) + pause_ns;
-        set_timer(read);
+        if (ran_on_loop) {
+            read->next_turn = (struct timer){.fire = resume, .ctx = read};
+            timer_by(&read->gateway->yielded_reads, &read->next_turn,
+                     gateway__now(read->gateway) + 1);
+        } else {
+            begin_round(read, read->round);
+        }
         return;
     }
     if (read->failure_count > 0 && first_present(read) == NULL) {
@@ -456,7 +469,7 @@ static void part_done(struct router_call *call, const struct router_result *resu
                                       : "too little memory for the rows; read fewer keys at once");
         return;
     }
-    if (read->calling == 0 && !read->starting) { end_round(read, 0); }
+    if (read->calling == 0 && !read->starting) { end_round(read, false); }
 }
 
 // --- Asking ---
@@ -559,7 +572,7 @@ static void ask_all(struct gateway_read *read) {
         if (read->generation != generation) { return; }
     }
     read->starting = false;
-    if (read->calling == 0) { end_round(read, PAGE_PAUSE_NS); }
+    if (read->calling == 0) { end_round(read, true); }
 }
 
 // --- The beginning ---

@@ -105,11 +105,41 @@ static void test_count_continues_at_once_after_waiting_for_a_page(void **state) 
     pin_end(&pin, 50);
 }
 
+// Regression: it paused for a millisecond after every four pages.
+static void test_count_yields_for_one_turn_after_local_pages(void **state) {
+    (void)state;
+    struct pin pin;
+    struct buf page;
+    pin_start(&pin, COMMAND_COUNT_ROWS, COMMAND_ANY);
+    struct world *world = pin.world;
+    reply(&pin, WORLD_A, 70);
+    reply(&pin, WORLD_B, 50);
+    reply_count(&pin, WORLD_B, SLICE_EMPTY);
+    buf_init(&page, 1024);
+    struct codec_writer w = codec_rewrite(&page);
+    codec_put_varint(&w, 1);
+    command_scan_end_encode(&w, true, KEY("e"));
+    const struct router_result result = {.payload = buf_slice(&page)};
+    world->at_once = &result;
+    reply_count(&pin, WORLD_A, KEY("d"));
+    world->at_once = NULL;
+
+    assert_int_equal(gateway_deadline_ns(world->gateway), world->now_ns + 1);
+    world->now_ns++;
+    (void)gateway_turn(world->gateway);
+    assert_int_equal(world->call_count, 0);
+    gateway_on_time(world->gateway);
+    reply_count(&pin, WORLD_A, SLICE_EMPTY);
+    buf_deinit(&page);
+    pin_end(&pin, 50);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_range_is_read_at_the_largest_clock_after_the_wait),
         cmocka_unit_test(test_range_of_any_replica_is_read_where_all_have_closed),
         cmocka_unit_test(test_count_continues_at_once_after_waiting_for_a_page),
+        cmocka_unit_test(test_count_yields_for_one_turn_after_local_pages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

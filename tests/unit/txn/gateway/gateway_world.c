@@ -46,6 +46,11 @@ void router_start(struct router *self, struct router_call *call) {
         call->done(call, &result);
         return;
     }
+    if (world->at_once != NULL) {
+        call->id = 0;
+        call->done(call, world->at_once);
+        return;
+    }
     ASSERT(world->call_count < WORLD_CALLS_MAX);
     call->id = world->started;
     world->calls[world->call_count++] = call;

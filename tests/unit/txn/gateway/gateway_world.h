@@ -33,6 +33,7 @@ struct world {
     uint64_t index;
     // When set, calls end at once with this, uncertified.
     enum status refuse;
+    const struct router_result *at_once;  // or with this, as at a local replica
     enum gateway_verdict clock;
 };
 
