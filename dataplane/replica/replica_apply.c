@@ -66,6 +66,7 @@ void replica__applied(struct replica *self, const struct log_entry *entry,
     self->ceiling_committed = hlc_larger(self->ceiling_committed, entry->ceiling);
     ASSERT_IF(entry->timestamp.v != 0, hlc_before(self->closed, entry->timestamp));
     self->closed = hlc_larger(self->closed, entry->closed);
+    if (self->awaited_by != 0) { replica__note_progress(self); }
     settle(self, entry, result);
     replica__note_applied(self, entry->payload.size, result->merged_size);
     if (entry->kind == LOG_ENTRY_COMMAND) { self->written = entry->index; }

@@ -100,6 +100,12 @@ void replica__note_appended(struct replica *self, const struct log_entry *entry)
     }
 }
 
+static void raise_closed(struct replica *self, struct hlc_ts closed) {
+    if (!hlc_before(self->closed, closed)) { return; }
+    self->closed = closed;
+    replica__note_progress(self);
+}
+
 // Leader, for the side channel: nothing will commit at or below the result. Bounded by the
 // committed ceiling, because a later leader may assign anything above that.
 void replica__advance_closed(struct replica *self) {
@@ -109,14 +115,14 @@ void replica__advance_closed(struct replica *self) {
         limit = hlc_now(self->table->config.hlc, replica__wall(self));
     }
     struct hlc_ts candidate = hlc_smaller((struct hlc_ts){limit.v - 1}, self->ceiling_committed);
-    self->closed = hlc_larger(self->closed, candidate);
+    raise_closed(self, candidate);
 }
 
 // Follower: what the side channel promised holds once everything up to its commit index is applied
 // here.
 void replica__adopt_frontier(struct replica *self) {
     if (self->frontier_commit != 0 && readable(self) >= self->frontier_commit) {
-        self->closed = hlc_larger(self->closed, self->frontier_closed);
+        raise_closed(self, self->frontier_closed);
     }
 }
 

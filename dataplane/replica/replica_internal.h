@@ -16,6 +16,7 @@
 #include "dataplane/replica/replica_events.h"
 #include "dataplane/replica/replica_freshness.h"
 #include "dataplane/replica/replica_merge_internal.h"
+#include "dataplane/replica/replica_progress.h"
 #include "dataplane/replica/replica_room.h"
 #include "dataplane/replica/replica_snapshot_pace.h"
 #include "dataplane/replica/replica_table.h"
@@ -149,6 +150,7 @@ struct replica {
     uint64_t campaign_window_ns;      // end of the window in which its election counts; 0 = none
     struct hlc_ts frontier_closed;    // side channel: closed once applied >= frontier_commit
     uint64_t frontier_commit;
+    uint32_t awaited_by;  // one bit per replica_listener
     struct replica_age age;
 };
 
@@ -226,6 +228,10 @@ struct replica_table {
     uint32_t machine_touched_count;
     struct replica_peer peers[REPLICA_PEERS_MAX];
     uint32_t peer_count;
+    struct {
+        replica_progress_fn on_progress;  // may be NULL
+        void *ctx;
+    } listeners[REPLICA_LISTENER_COUNT];
     uint64_t frontier_due_ns;
     struct replica **active;  // leaders in use and not settled (replica_share.c), in no order
     uint32_t active_count;
@@ -358,6 +364,9 @@ enum replica_hold replica__closed_hold(const struct replica *self);
 void replica__adopt_frontier(struct replica *self);
 bool replica__in_office(const struct replica *self);  // ready, or the leader of a ceded shard
 bool replica__ready(const struct replica *self);
+
+// replica_progress.c
+void replica__note_progress(struct replica *self);
 
 // replica_peers.c: support, leads, frontier messages of the table.
 void replica__add_peer(struct replica_table *table, struct node_id node);

@@ -435,6 +435,9 @@ NODISCARD bool participant__park(struct participant_exec *self, struct txn_id ho
 // False when it does not wait: the caller answers.
 NODISCARD bool participant__park_for(struct participant_exec *self, uint64_t after_ns,
                                      uint64_t until_ns);
+// Likewise, but a read is executed again as soon as the replica applies or closes more.
+NODISCARD bool participant__await_progress(struct participant_exec *self, struct replica *replica,
+                                           uint64_t until_ns);
 // The request waits in line under a name, until again_ns at the latest. False when it does not
 // wait.
 NODISCARD bool participant__park_in_line(struct participant_exec *self, enum waitroom_line line,

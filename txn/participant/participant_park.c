@@ -8,9 +8,13 @@
 // happened and that this node still leads: it comes again at once, and its fate was never in doubt.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/replica/replica_progress.h"
 #include "txn/participant/participant_internal.h"
 
 #include <stddef.h>
+
+// Names the line of the reads that wait for their replica's progress.
+static const struct txn_id PROGRESS_LINE = {{0}};
 
 static struct participant_exec *exec_of_waiter(struct waitroom_waiter *waiter) {
     return (struct participant_exec *)(void *)((char *)waiter -
@@ -47,6 +51,11 @@ static void on_resolved(void *ctx, struct shard_id shard, struct txn_id txn) {
     waitroom_on_resolved(self->room, shard, txn);
 }
 
+static void on_progress(void *ctx, struct shard_id shard) {
+    struct participant *self = ctx;
+    waitroom_pass(self->room, shard, PROGRESS_LINE);
+}
+
 static uint64_t farthest_us(void *ctx, struct shard_id shard) {
     return participant__farthest_ns(ctx, shard) / 1000;
 }
@@ -68,10 +77,12 @@ void participant__park_create(struct participant *self) {
     };
     self->room = waitroom_create(&config);
     apply_on_resolved(self->config.apply, on_resolved, self);
+    replica_table_listen(self->config.table, REPLICA_LISTENER_READS, on_progress, self);
 }
 
 void participant__park_destroy(struct participant *self) {
     apply_on_resolved(self->config.apply, NULL, NULL);
+    replica_table_listen(self->config.table, REPLICA_LISTENER_READS, NULL, NULL);
     for (uint32_t i = 0; i < self->served_count; i++) {
         participant__park_end(&self->served[i].exec);
     }
@@ -155,7 +166,8 @@ static enum status wait_until(struct participant_exec *self, enum waitroom_line 
     self->waiter.holder = holder;
     self->waiter.owner = self->owner;
     self->waiter.line = line;
-    self->waiter.begin = self->begin;
+    // All in the progress line wake together, so sorting them would be wasted.
+    self->waiter.begin = txn_id_is_zero(holder) ? HLC_ZERO : self->begin;
     self->waiter.again_ns = again_ns;
     self->waiter.deadline_ns = self->patient_ns;
     self->waiter.wake = on_wake;
@@ -194,11 +206,23 @@ bool participant__park(struct participant_exec *self, struct txn_id holder,
     return false;
 }
 
-bool participant__park_for(struct participant_exec *self, uint64_t after_ns, uint64_t until_ns) {
+static bool wait_briefly(struct participant_exec *self, enum waitroom_line line, uint64_t after_ns,
+                         uint64_t until_ns) {
     const uint64_t now = participant__now(self->participant);
     if (now + after_ns > until_ns || now + after_ns >= self->patient_ns) { return false; }
     const struct txn_id nobody = {{0}};
-    return wait_until(self, WAITROOM_NOT_IN_LINE, nobody, now + after_ns) == STATUS_OK;
+    return wait_until(self, line, nobody, now + after_ns) == STATUS_OK;
+}
+
+bool participant__park_for(struct participant_exec *self, uint64_t after_ns, uint64_t until_ns) {
+    return wait_briefly(self, WAITROOM_NOT_IN_LINE, after_ns, until_ns);
+}
+
+bool participant__await_progress(struct participant_exec *self, struct replica *replica,
+                                 uint64_t until_ns) {
+    enum { RECHECK_NS = 1000000 };
+    replica_await_progress(replica, REPLICA_LISTENER_READS);
+    return wait_briefly(self, WAITROOM_PASSES_BY, RECHECK_NS, until_ns);
 }
 
 bool participant__park_in_line(struct participant_exec *self, enum waitroom_line line,

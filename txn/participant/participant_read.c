@@ -10,8 +10,8 @@
 // (docs/internals/protocols/snapshot-reads.md).
 //
 // At any replica: at or below closed nothing more commits and nothing is prepared; the rows are the
-// answer. A replica that is a little behind waits for its closed timestamp, then sends the call to
-// the leader, which serves it by its own rules: a bounded read as a strong one.
+// answer. A replica that is behind sends the call to the leader, which serves it by its own rules:
+// a bounded read as a strong one. Only far from the leader does it first wait for closed to move.
 //
 // Rows that a job has read keep their snapshot and its certificate. They count if the replica is
 // still the one that the job began with; otherwise the read begins anew.
@@ -28,11 +28,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SOON_NS       UINT64_C(100000)    // entries below the snapshot are in flight: look again
-#define SOON_UNTIL_NS UINT64_C(5000000)   // as often as that for so long
-#define AGAIN_NS      UINT64_C(1000000)   // the leader cannot serve yet: look again after this
 #define CLOSED_NS     UINT64_C(20000000)  // a follower waits for its closed timestamp
 #define CLOSED_US_MAX UINT64_C(50000)     // if it lags by no more
+#define NEAR_NS       UINT64_C(10000000)  // a round trip below the average wait for a heartbeat
 
 static struct participant_exec *exec_of_read(struct replica_read *read) {
     return (struct participant_exec *)(void *)((char *)read -
@@ -415,21 +413,11 @@ static bool is_blocked(struct participant_exec *self, const struct replica *repl
     return true;
 }
 
-// A snapshot named by somebody else is mostly below entries that are being replicated: they are
-// applied with one of the next turns. Anything else that keeps a leader from serving takes longer.
-// Floors and ticks count as named snapshots.
-static uint64_t again_after_ns(const struct participant_exec *self, const struct replica *replica) {
-    const bool is_named = self->read.at.v != 0 ||
-                          shard_key_is_strict(bytes_slice(replica_descriptor(replica)->start));
-    const uint64_t waited = participant__now(self->participant) - self->arrived_ns;
-    return is_named && waited < SOON_UNTIL_NS ? SOON_NS : AGAIN_NS;
-}
-
 // Handles a read that could not begin. Returns false if it waits.
-static bool wait_or_refuse(struct participant_exec *self, const struct replica *replica,
+static bool wait_or_refuse(struct participant_exec *self, struct replica *replica,
                            enum status status, struct command_response *out) {
-    if (status == STATUS_UNAVAILABLE && participant__park_for(self, again_after_ns(self, replica),
-                                                              participant__ready_until_ns(self))) {
+    if (status == STATUS_UNAVAILABLE &&
+        participant__await_progress(self, replica, participant__ready_until_ns(self))) {
         return false;
     }
     participant__answer_route(self, status, out);
@@ -437,9 +425,9 @@ static bool wait_or_refuse(struct participant_exec *self, const struct replica *
 }
 
 // Waits for the writes below the floor. Returns false if the read waits.
-static bool wait_for_floor(struct participant_exec *self, const struct replica *replica,
+static bool wait_for_floor(struct participant_exec *self, struct replica *replica,
                            struct command_response *out) {
-    if (participant__park_for(self, again_after_ns(self, replica), UINT64_MAX)) { return false; }
+    if (participant__await_progress(self, replica, UINT64_MAX)) { return false; }
     participant__hand_back_floor(self, out);
     return true;
 }
@@ -551,13 +539,21 @@ static void check_closed(const struct participant_exec *self) {
     ASSERT(hlc_before(self->read.timestamp, lock_table_min_prepared(locks)));
 }
 
-// Lags by so little that waiting is shorter than asking the leader.
+// Returns an upper bound on the round trip from the read's gateway to the leader.
+static uint64_t detour_ns(const struct participant_exec *self, struct node_id leader) {
+    const struct participant_config *config = &self->participant->config;
+    return config->round_trip_ns(config->ctx, participant__gateway(self)) +
+           config->round_trip_ns(config->ctx, leader);
+}
+
+// Lags by so little, and is so far away, that waiting is shorter than asking the leader.
 static bool may_close_soon(const struct participant_exec *self, const struct replica *replica) {
     struct replica_frontiers frontiers;
     replica_frontiers(replica, &frontiers);
     const struct hlc_ts wanted = hlc_larger(self->read.at, self->read.at_least);
     return frontiers.closed.v != 0 && frontiers.health == RAFT_WHOLE &&
-           !hlc_before(hlc_add_us(frontiers.closed, CLOSED_US_MAX), wanted);
+           !hlc_before(hlc_add_us(frontiers.closed, CLOSED_US_MAX), wanted) &&
+           detour_ns(self, frontiers.leader) >= NEAR_NS;
 }
 
 // The closed timestamp is not stored, and without a leader nothing raises it after a restart. But
@@ -610,7 +606,7 @@ static bool exec_closed(struct participant_exec *self, struct replica *replica,
         return exec_strong(self, replica, out);
     }
     if (may_close_soon(self, replica) &&
-        participant__park_for(self, AGAIN_NS, self->arrived_ns + CLOSED_NS)) {
+        participant__await_progress(self, replica, self->arrived_ns + CLOSED_NS)) {
         MARK("participant.waits_for_closed");
         return false;
     }

@@ -191,13 +191,13 @@ enum status waitroom_wait(struct waitroom *self, struct waitroom_waiter *waiter,
         return STATUS_OVERLOADED;
     }
     struct waitroom_holder *holder = NULL;
-    if (!txn_id_is_zero(waiter->holder)) {
+    if (!txn_id_is_zero(waiter->holder) || waiter->line != WAITROOM_NOT_IN_LINE) {
         holder = find_or_add(self, waiter->shard, waiter->holder, now_ns + PATIENCE_NS);
         if (holder == NULL) {
             self->stats.overloaded++;
             return STATUS_OVERLOADED;
         }
-        waitroom_note(self, waiter->shard);
+        if (!txn_id_is_zero(waiter->holder)) { waitroom_note(self, waiter->shard); }
         if (holder->count == 0 && holder->reports == 0) {
             heap_put(&self->looks, &holder->timer,
                      min_u64(holder->timer.key, now_ns + PATIENCE_NS));

@@ -146,8 +146,47 @@ static void test_follower_that_hears_nothing_is_passed_by(void **state) {
     assert_int_equal(router_stats(world_node(world, 4)->router).retries, before);
 }
 
+#define FAR_NS UINT64_C(40000000)
+
+// Regression: such reads waited 20 ms for the next closed timestamp.
+static void test_follower_near_the_leader_does_not_wait(void **state) {
+    (void)state;
+    world->far_ns = 1000000;
+    for (uint32_t i = 0; i < 40; i++) {
+        const char value[2] = {(char)('0' + i), 0};
+        const struct hlc_ts token = put(KEY("a"), slice_from_string(value));
+        const struct command_read session = {.snapshot = {COMMAND_SESSION, .at_least = token}};
+        const struct command_read exact = {.snapshot = {COMMAND_AT, .at = token}};
+        struct world_call call;
+        world_read(world_node(world, 2 + i % 3), &call, KEY("a"), i % 2 == 0 ? &session : &exact);
+        world_run(world, 1);
+        shows(&call, value);
+        world_call_deinit(&call);
+    }
+    assert_int_equal(mark_count("participant.waits_for_closed"), 0);
+}
+
+// Regression: the read slept on for up to 2 ms after the ceiling had been renewed.
+static void test_a_waiting_read_is_due_when_its_entry_is_applied(void **state) {
+    (void)state;
+    (void)put(KEY("a"), SLICE_LITERAL("1"));
+    world_run(world, 5000);
+    struct world_node *leader = world_node(world, 1);
+    const struct command_read present = {
+        .snapshot = {COMMAND_STRONG, .at_least = hlc_now(&leader->hlc, env_wall_us(&leader->env))}};
+    struct world_call call;
+    world_read(leader, &call, KEY("a"), &present);
+    assert_true(participant_deadline_ns(leader->participant) > world->now_ns);
+    world_run(world, 1);
+    assert_int_equal(participant_deadline_ns(leader->participant), 0);
+    world_run(world, 1);
+    ends_with(&call, STATUS_OK);
+    world_call_deinit(&call);
+}
+
 static void test_follower_waits_a_little_for_a_token(void **state) {
     (void)state;
+    world->far_ns = FAR_NS;
     for (uint32_t i = 0; i < 5; i++) {
         const char value[2] = {(char)('1' + i), 0};
         const struct hlc_ts token = put(KEY("a"), slice_from_string(value));
@@ -172,6 +211,7 @@ static bool lose_frontiers(struct world *self, const struct world_letter *letter
 // Its closed timestamp does not move: after a while the leader is asked.
 static void test_follower_sends_on_what_it_has_not_closed(void **state) {
     (void)state;
+    world->far_ns = FAR_NS;
     world->lose = lose_frontiers;
     const struct hlc_ts token = put(KEY("a"), SLICE_LITERAL("1"));
     struct world_call call;
@@ -400,6 +440,8 @@ int main(void) {
         TEST(test_follower_serves_any_read_of_its_own),
         TEST(test_follower_is_asked_before_the_leader),
         TEST(test_follower_that_hears_nothing_is_passed_by),
+        TEST(test_follower_near_the_leader_does_not_wait),
+        TEST(test_a_waiting_read_is_due_when_its_entry_is_applied),
         TEST(test_follower_waits_a_little_for_a_token),
         TEST(test_follower_sends_on_what_it_has_not_closed),
         TEST(test_follower_bounded_staleness_is_kept),
