@@ -1,13 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keeps notes of the shards that were asked for recently, and wakes their readers.
-// The replica does not tell when `closed` moves: while a reader needs that, the shard is polled.
 #include "txn/changes/changes.h"
 
 #include "dataplane/base/minmax.h"
+#include "dataplane/replica/replica_progress.h"
 #include "txn/changes/changes_internal.h"
 
-enum { POLL_NS = 2000000, RECENT_SIZE_MAX = 256 << 10 };
-#define GONE_NS UINT64_C(3000000000)  // a reader with nothing to keep
+enum {
+    RECENT_SIZE_MAX = 256 << 10,
+    BATCH_NS = 2000000,     // how long changes accumulate once the budget is spent
+    RECHECK_NS = 20000000,  // while a reader waits for the replica's progress
+    // What tending a shard's readers takes from the budget.
+    SHARD_COST_NS = 25000,
+    READER_COST_NS = 10000,
+    VERSION_COST_NS = 50000,
+};
 
 static void reader_destroy(struct changes_reader *reader) {
     changes__release_tasks(reader);
@@ -24,6 +31,7 @@ static void shard_destroy(struct changes *self, struct changes_shard *shard) {
     changes_set_clear(&shard->notes);
     timer_stop(self->config.timers, &shard->timer);
     timer_stop(self->config.timers, &shard->next_turn);
+    timer_stop(self->config.timers, &shard->share_timer);
     HASH_DEL(self->shards, shard);
     mem_free(shard);
 }
@@ -72,6 +80,22 @@ static void on_reset(void *ctx, struct shard_id id) {
     shard_destroy(self, shard);
 }
 
+static void wake_readers(struct changes_shard *shard) {
+    const struct changes *self = shard->changes;
+    if (shard->is_woken) { return; }
+    shard->is_woken = shard->urgent = true;
+    const bool is_prompt = shard->on_demand || changes__has_budget(self);
+    timer_by(self->config.timers, &shard->timer,
+             is_prompt ? TIMER_AT_ONCE : env_now(self->config.env) + BATCH_NS);
+}
+
+static void on_progress(void *ctx, struct shard_id id) {
+    struct changes_shard *shard = find_shard(ctx, id);
+    if (shard == NULL) { return; }
+    if (shard->urgent) { wake_readers(shard); }
+    changes__share_soon(shard);
+}
+
 static void on_version(void *ctx, struct shard_id id, struct slice key, struct hlc_ts ts) {
     struct changes *self = ctx;
     struct changes_shard *shard = find_shard(self, id);
@@ -81,33 +105,18 @@ static void on_version(void *ctx, struct shard_id id, struct slice key, struct h
         changes_set_add(&shard->notes, (struct command_place){ts, key});
         trim_notes(shard);
     }
-    if (shard->awaited && shard->on_demand) {
-        timer_by(self->config.timers, &shard->timer, TIMER_AT_ONCE);
-    } else if (shard->awaited && !shard->urgent) {
-        shard->urgent = true;
-        timer_by(self->config.timers, &shard->timer, env_now(self->config.env) + POLL_NS / 2);
+    if (shard->awaited) {
+        shard->version_count++;
+        wake_readers(shard);
     }
-}
-
-static struct hlc_ts latest_of(const struct changes_shard *shard) {
-    return shard->notes.count > 0 ? changes_set_last(&shard->notes).ts : shard->floor;
-}
-
-// A leader closes nothing above its clock. If the clock refuses to follow, the feed's renewal
-// decides, as for any call of a peer.
-static void note_demand(struct changes_shard *shard, struct hlc_ts need) {
-    const struct changes_config *config = &shard->changes->config;
-    shard->on_demand = true;
-    if (hlc_observe(config->hlc, need, env_wall_us(config->env)) == STATUS_OK) {
-        shard->demanded = hlc_larger(shard->demanded, need);
-    }
+    changes__share_soon(shard);
 }
 
 // Follows the replica's closed timestamp. Returns what holds that back.
 static enum replica_hold follow(struct changes_shard *shard, struct replica *replica) {
     struct replica_frontiers frontiers;
-    if (shard->on_demand &&
-        hlc_before(shard->closed, hlc_larger(shard->demanded, latest_of(shard)))) {
+    const struct hlc_ts latest = shard->on_demand ? changes__latest(shard) : HLC_ZERO;
+    if (hlc_before(shard->closed, hlc_larger(shard->demanded, latest))) {
         (void)!replica_read_begin(replica, &(struct replica_read){0});  // renews the ceiling
         shard->urgent = true;
     }
@@ -123,10 +132,10 @@ static enum replica_hold follow(struct changes_shard *shard, struct replica *rep
 // A slow client keeps a window that took a long scan, and a floor that it has yet to pass.
 static uint64_t lifetime_ns(const struct changes_reader *reader) {
     if (changes__precedes(reader->request.after, reader->floor)) { return CHANGES_KEPT_NS; }
-    if (reader->request.mode != COMMAND_WATCH_FETCH) { return COMMAND_WATCH_STANDBY_NS + GONE_NS; }
+    if (reader->request.mode != COMMAND_WATCH_FETCH) { return CHANGES_STANDBY_KEPT_NS; }
     const struct changes_window *window = reader->window;
     const bool costly = window != NULL && window->state == CHANGES_LOADED && window->slices > 1;
-    return costly ? CHANGES_KEPT_NS : GONE_NS;
+    return costly ? CHANGES_KEPT_NS : CHANGES_GONE_NS;
 }
 
 // An idle feed waits for no timestamp, so only this tells it that its replica is stuck.
@@ -138,7 +147,8 @@ static enum command_changes_state state_for(const struct changes_reader *reader,
 }
 
 // Returns when the reader is to be looked at again.
-static uint64_t tend(struct changes_reader *reader, enum replica_hold hold, uint64_t now_ns) {
+static uint64_t tend(struct changes_reader *reader, const struct replica *replica,
+                     enum replica_hold hold, uint64_t now_ns) {
     struct changes_shard *shard = reader->shard;
     const uint64_t due_ns = reader->asked_ns + COMMAND_WATCH_HOLD_NS;
     if (reader->waits && !reader->has_yielded) {
@@ -150,10 +160,11 @@ static uint64_t tend(struct changes_reader *reader, enum replica_hold hold, uint
     }
     if (reader->waits) {
         shard->awaited = true;
-        const struct hlc_ts latest = latest_of(shard);
+        changes__relay_need(reader, replica);
+        const struct hlc_ts latest = changes__latest(shard);
         shard->urgent =
             shard->urgent || hlc_before(shard->closed, hlc_larger(latest, reader->request.need));
-        return shard->urgent ? now_ns + (shard->on_demand ? POLL_NS / 2 : POLL_NS) : due_ns;
+        return shard->urgent ? now_ns + RECHECK_NS : due_ns;
     }
     const uint64_t end_ns = reader->asked_ns + lifetime_ns(reader);
     if (now_ns < end_ns) { return end_ns; }
@@ -171,13 +182,16 @@ static void on_timer(void *ctx) {
         return;
     }
     const enum replica_hold hold = follow(shard, replica);
-    shard->urgent = false;
-    shard->awaited = false;
+    changes__spend(self, SHARD_COST_NS + (uint64_t)HASH_COUNT(shard->readers) * READER_COST_NS +
+                             (uint64_t)shard->version_count * VERSION_COST_NS);
+    shard->version_count = 0;
+    shard->urgent = shard->awaited = shard->is_woken = false;
     timer_by(self->config.timers, &shard->timer, shard->asked_ns + CHANGES_KEPT_NS);
     for (struct changes_reader *next, *reader = shard->readers; reader != NULL; reader = next) {
         next = reader->hh.next;
-        timer_by(self->config.timers, &shard->timer, tend(reader, hold, now_ns));
+        timer_by(self->config.timers, &shard->timer, tend(reader, replica, hold, now_ns));
     }
+    if (shard->urgent) { replica_await_progress(replica, REPLICA_LISTENER_WATCHES); }
     trim_notes(shard);
     mvcc_reader_destroy(self->cache_reader);  // it would keep its files on the disk
     self->cache_reader = NULL;
@@ -196,13 +210,15 @@ static struct changes_shard *shard_for(struct changes *self, struct shard_id id)
     if (shard == NULL) {
         const struct hlc_ts floor = apply_latest(self->config.apply, id);
         shard = mem_alloc(sizeof(*shard));
-        *shard = (struct changes_shard){self,
-                                        id,
-                                        .notes = {.total = &self->notes_size},
-                                        .floor = floor,
-                                        .first_floor = floor,
-                                        .timer = {.fire = on_timer, .ctx = shard},
-                                        .next_turn = {.fire = on_next_turn, .ctx = shard}};
+        *shard =
+            (struct changes_shard){self,
+                                   id,
+                                   .notes = {.total = &self->notes_size},
+                                   .floor = floor,
+                                   .first_floor = floor,
+                                   .timer = {.fire = on_timer, .ctx = shard},
+                                   .next_turn = {.fire = on_next_turn, .ctx = shard},
+                                   .share_timer = {.fire = changes__share_closed, .ctx = shard}};
         HASH_ADD(hh, self->shards, id, sizeof(id), shard);
         changes__recent_recall(shard);
     }
@@ -268,7 +284,7 @@ enum status changes_on_watch(struct changes *self, struct node_id from, struct s
             &(struct command_changes){request.feed, request.number, .next = {.ts = floor}});
         return STATUS_OK;
     }
-    if (request.on_demand) { note_demand(shard, request.need); }
+    changes__note_need(shard, replica, &request);
     struct changes_reader *reader = reader_for(shard, from, request.feed);
     if (request.number <= reader->request.number) {
         reader->request.need = hlc_larger(reader->request.need, request.need);
@@ -302,6 +318,7 @@ struct changes *changes_create(const struct changes_config *config) {
     engine_view_init(&self->cache, apply_store(config->apply), ENGINE_REACH_CACHE);
     apply_set_observer(config->apply, &(struct apply_observer){on_version, on_reset, on_split,
                                                                changes__index_cancel_trim, self});
+    replica_table_listen(config->table, REPLICA_LISTENER_WATCHES, on_progress, self);
     for (int i = 0; i < 2; i++) {
         buf_init(&self->recent[i].records, min_u64(config->limits.size_max / 16, RECENT_SIZE_MAX));
     }
@@ -318,6 +335,7 @@ void changes_destroy(struct changes *self) {
     timer_stop(self->config.timers, &self->task_timer);
     timer_stop(self->config.timers, &self->upkeep_timer);
     apply_set_observer(self->config.apply, &(struct apply_observer){0});
+    replica_table_listen(self->config.table, REPLICA_LISTENER_WATCHES, NULL, NULL);
     buf_deinit(&self->recent[0].records);
     buf_deinit(&self->recent[1].records);
     buf_deinit(&self->message);

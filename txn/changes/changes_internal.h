@@ -13,7 +13,9 @@
 #include "txn/changes/changes_set.h"
 
 // How long notes outlive their last request: a minute, with a margin.
-#define CHANGES_KEPT_NS UINT64_C(90000000000)
+#define CHANGES_KEPT_NS         UINT64_C(90000000000)
+#define CHANGES_GONE_NS         UINT64_C(3000000000)  // a reader with nothing to keep
+#define CHANGES_STANDBY_KEPT_NS (COMMAND_WATCH_STANDBY_NS + CHANGES_GONE_NS)
 
 // The results of the last queue are written to the store, so it waits while that is behind.
 enum changes_queue {
@@ -86,16 +88,23 @@ struct changes_shard {
     struct hlc_ts floor;
     struct hlc_ts first_floor;  // the shard's timestamp when it was first asked for
     struct hlc_ts closed;
-    bool urgent;             // a reader waits for `closed` to move
-    bool awaited;            // some reader waits
-    bool on_demand;          // a reader has asked for that
-    struct hlc_ts demanded;  // the highest need of such readers
+    bool urgent;                // a reader waits for `closed` to move
+    bool awaited;               // some reader waits
+    bool is_woken;              // the timer has been set for a write or for progress
+    bool on_demand;             // a reader has asked to be served outside the budget
+    uint32_t version_count;     // since the readers were last tended
+    struct hlc_ts demanded;     // the highest need that this node's clock has reached
+    struct hlc_ts relayed;      // follower: the highest need that it has passed on
+    struct hlc_ts owed;         // leader: the highest need that it has as a standby
+    struct hlc_ts shared;       // leader: what it has last sent to the followers
+    uint64_t standby_until_ns;  // another replica may serve a feed until then; 0 = none does
     struct changes_reader *readers;
     struct changes_task *backfill;  // may be NULL
     uint64_t backfill_ns;           // after a failure, none starts before this time
     uint64_t asked_ns;
     struct timer timer;
     struct timer next_turn;  // wakes the readers that have yielded
+    struct timer share_timer;
     struct table_handle hh;
 };
 
@@ -138,10 +147,16 @@ struct changes {
     struct changes_task *trim;  // may be NULL
     uint64_t trimmed;           // a hash of the thresholds of the last complete trim
     struct timer upkeep_timer;
+    uint64_t spent_until_ns;  // the budget for prompt delivery
     struct engine_view cache;
     struct mvcc_reader *cache_reader;  // while a shard's readers are served; may be NULL
     struct buf message;
 };
+
+// Returns a timestamp at or above all writes of the shard.
+static inline struct hlc_ts changes__latest(const struct changes_shard *shard) {
+    return shard->notes.count > 0 ? changes_set_last(&shard->notes).ts : shard->floor;
+}
 
 // Returns the size allowed to one of `count` sets: what the others leave, or an equal share.
 static inline size_t changes__share(const struct changes *self, size_t others, uint32_t count) {
@@ -245,3 +260,15 @@ void changes__send(struct changes *self, struct node_id to, const struct command
 // Answers a reader that waits, if there is news for it or it is due.
 void changes__serve(struct changes_reader *reader, enum command_changes_state state, bool due);
 void changes__release_tasks(struct changes_reader *reader);
+
+// changes_closing.c
+// Each nanosecond adds one to the budget. Spending is allowed without it, and causes a debt.
+void changes__spend(struct changes *self, uint64_t cost_ns);
+bool changes__has_budget(const struct changes *self);
+// Has a follower ask its leader for the timestamp that a waiting reader needs.
+void changes__relay_need(const struct changes_reader *reader, const struct replica *replica);
+void changes__note_need(struct changes_shard *shard, const struct replica *replica,
+                        const struct command_watch *request);
+// Sets the share timer, whose function follows. It is safe in the middle of a turn.
+void changes__share_soon(struct changes_shard *shard);
+void changes__share_closed(void *changes_shard);

@@ -15,6 +15,18 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "watch_latency_test",
+    srcs = [
+        "watch_fixture.h",
+        "watch_latency_test.c",
+    ],
+    deps = [
+        "//tests/unit/txn/router:router_world",
+        "//txn/watch",
+    ],
+)
+
+lightcone_cc_test(
     name = "watch_catch_up_test",
     srcs = [
         "watch_catch_up_test.c",

@@ -98,6 +98,16 @@ static void test_a_commit_of_several_pages_is_resolved_behind_the_last(void **st
     assert_string_equal(within(100), "-b-c-d-e-f-g-h-i-j");
 }
 
+// Calls and needs both bring a gateway's clock to the leaders.
+static bool lose_clocks(struct world *self, const struct world_letter *letter) {
+    (void)self;
+    struct command_watch request;
+    return letter->type == PEER_REQUEST ||
+           (letter->type == PEER_WATCH &&
+            command_watch_decode(bytes_slice(letter->body), &request) == STATUS_OK &&
+            request.need.v != 0);
+}
+
 static void test_a_watch_from_now_has_the_next_commit_of_a_leader_whose_clock_is_behind(
     void **state) {
     (void)state;
@@ -106,12 +116,11 @@ static void test_a_watch_from_now_has_the_next_commit_of_a_leader_whose_clock_is
     watch = watch_open(
         &world_node(world, 4)->watches,
         &(struct watch_config){KEY("b"), KEY("y"), .interval_ns = UINT32_MAX, .wake = wake});
-    lost_type = PEER_REQUEST;
-    world->lose = lose_type;
+    world->lose = lose_clocks;
     world_run(world, 20);
     assert_int_equal(watch_origin(watch).v, 0);
     world->lose = NULL;
-    assert_string_equal(within(1000), "");
+    assert_string_equal(within(1500), "");
     (void)put(KEY("c"), "1");
     assert_string_equal(within(100), "1");
 }

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+// When changes arrive. Messages take no time here, so any delay is a wait for a timer. The range
+// spans two shards, and node 4 has no replica.
+#include "tests/lib/test.h"
+#include "tests/unit/txn/watch/watch_fixture.h"
+
+TEST_FIXTURE(setup, teardown);
+
+static bool lose_frontiers(struct world *self, const struct world_letter *letter) {
+    (void)self;
+    return letter->type == PEER_FRONTIER;
+}
+
+// Regression: a change waited for the leader's heartbeat, and then for that of the idle shard.
+TEST(test_a_change_waits_for_no_timer_at_any_node) {
+    static const uint32_t pauses_ms[] = {0, 3, 7, 11, 17, 150, 3000};
+    for (uint32_t node = 1; node <= WORLD_NODES; node++) {
+        open_at(node, 0);
+        for (size_t i = 0; i < sizeof(pauses_ms) / sizeof(pauses_ms[0]); i++) {
+            assert_string_equal(within(pauses_ms[i]), "");
+            (void)put(i % 2 == 0 ? KEY("c") : KEY("x"), "1");
+            assert_string_equal(within(1), "1");
+        }
+        watch_close(watch);
+    }
+    assert_int_not_equal(mark_count("changes.need_relayed"), 0);
+}
+
+TEST(test_a_watch_from_now_starts_without_a_timer) {
+    for (uint32_t node = 1; node <= WORLD_NODES; node++) {
+        world_run(world, 3003);
+        const uint64_t began_ns = world->now_ns;
+        open_at(node, 0);
+        assert_int_equal(world->now_ns - began_ns, 1000000);
+        watch_close(watch);
+    }
+}
+
+TEST(test_a_heartbeat_replaces_lost_messages) {
+    open_at(3, 0);
+    world->lose = lose_frontiers;
+    (void)put(KEY("c"), "1");
+    assert_string_equal(within(5), "");
+    world->lose = NULL;
+    assert_string_equal(within(45), "1");
+}
+
+TEST(test_writes_without_a_watch_cause_no_messages) {
+    open_at(3, 0);
+    watch_close(watch);
+    world_run(world, 9000);
+    const uint64_t before = mark_count("changes.closed_shared");
+    (void)put(KEY("c"), "1");
+    assert_int_equal(mark_count("changes.closed_shared"), before);
+}
+
+static uint64_t messages_for_writes(uint32_t count) {
+    const uint64_t before =
+        mark_count("changes.closed_shared") + mark_count("changes.need_relayed");
+    for (uint32_t i = 0; i < count; i++) {
+        (void)put(KEY("c"), "1");
+        for (struct command_change change; watch_next(watch, &change);) {}
+    }
+    return mark_count("changes.closed_shared") + mark_count("changes.need_relayed") - before;
+}
+
+// The feeds that follow all wait on the same shards.
+TEST(test_messages_do_not_multiply_with_the_watches) {
+    open_at(3, 0);
+    const uint64_t for_one = messages_for_writes(20);
+    for (uint32_t i = 0; i < 5; i++) {
+        open_at(3, 0);
+    }
+    assert_in_range(messages_for_writes(20), 20, for_one);
+}
+
+TEST(test_a_node_that_has_spent_its_budget_serves_changes_in_batches) {
+    struct watch *watches[100];
+    for (size_t i = 0; i < 100; i++) {
+        open_at(3, 0);
+        watches[i] = watch;
+    }
+    const uint64_t before = mark_count("changes.need_relayed");
+    uint64_t last = 0;
+    for (uint32_t ms = 0; ms < 260; ms++) {
+        if (ms < 200) { last = put(KEY("c"), "1"); }
+        world_run(world, ms < 200 ? 0 : 1);
+        for (size_t i = 0; i < 100; i++) {
+            for (struct command_change change; watch_next(watches[i], &change);) {}
+        }
+    }
+    assert_in_range(mark_count("changes.need_relayed") - before, 0, 50);
+    assert_true(watch_resolved(watches[0]).v >= last);
+}
