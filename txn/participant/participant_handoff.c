@@ -4,8 +4,11 @@
 // in the order of their node ids. The leader follows the commits of such a lock, and holds back
 // attempts like this:
 //
-//   held | being released | next gateway hears of it | its commit arrives | anyone
-//        |<-------- all attempts wait -------------->|<-- others wait --->|
+//   held | being released | free, until the next gateway is late | being taken | just taken | held
+//        |<-- all wait -->|<------------ others wait ----------->|<- all wait->|<- others ->|
+//
+// If each owner releases quickly, the other gateways' attempts therefore stay here until their
+// turn, and a hand-over costs no failed commit and no message.
 //
 // Each gateway orders its own waiters (api/stream/lock_line.h).
 #include "dataplane/base/assert.h"
@@ -19,6 +22,7 @@
 enum {
     REACTION_NS = 2000000,  // of a gateway, apart from the network
     MARGIN_NS = 3000000,
+    LINGER_NS = 5000000,  // how long attempts wait for a new owner's release before they fail
     // A waiter that has just lost is back within this time, plus this many round trips.
     RETRY_NS = 2000000000,
     RETRY_TRIPS = 10,
@@ -59,35 +63,6 @@ static uint64_t trip_ns(const struct participant_exec *self, struct node_id gate
     return self->participant->config.round_trip_ns(self->participant->config.ctx, gateway);
 }
 
-// Returns from when the attempt may be proposed.
-static uint64_t turn_ns(const struct participant_exec *self,
-                        const struct participant_handoff *handoff) {
-    if (handoff->release != NULL) { return UINT64_MAX; }
-    const uint64_t next_trip_ns = trip_ns(self, handoff->next);
-    const uint64_t arrival_ns = handoff->free_ns + next_trip_ns + REACTION_NS;
-    return node_id_equal(participant__gateway(self), handoff->next)
-               ? arrival_ns
-               : arrival_ns + next_trip_ns / 2 + MARGIN_NS;
-}
-
-bool participant__awaits_turn(struct participant_exec *self,
-                              const struct command_commit_reader *commit) {
-    self->lock = participant_lock_use_of(*commit);
-    if (!self->lock.is_marked) { self->lock.kind = PARTICIPANT_NO_LOCK; }
-    const struct participant_handoff *handoff = slot_of(self);
-    if (self->lock.kind != PARTICIPANT_ACQUIRES || handoff->lock_hash != self->lock.hash ||
-        handoff->next.v == 0) {
-        return false;
-    }
-    const uint64_t now_ns = participant__now(self->participant);
-    if (handoff->release == NULL && now_ns < handoff->held_until_ns) { return false; }
-    const uint64_t halfway_ns = self->arrived_ns + (self->deadline_ns - self->arrived_ns) / 2;
-    const uint64_t until_ns = min_u64(turn_ns(self, handoff), halfway_ns);
-    if (now_ns >= until_ns) { return false; }
-    MARK("participant.awaits_lock_turn");
-    return participant__park_in_line(self, WAITROOM_PASSES_BY, line_of(self), until_ns);
-}
-
 static void note_loser(struct participant_handoff *self, const struct participant_exec *loser,
                        uint64_t now_ns) {
     const struct node_id gateway = participant__gateway(loser);
@@ -98,9 +73,45 @@ static void note_loser(struct participant_handoff *self, const struct participan
     self->forfeit_ns = now_ns + RETRY_NS + RETRY_TRIPS * trip_ns(loser, gateway);
 }
 
+static bool is_held(const struct participant_handoff *self, uint64_t now_ns) {
+    return self->pending == NULL && now_ns < self->held_until_ns;
+}
+
+// Returns from when the attempt may be proposed.
+static uint64_t turn_ns(const struct participant_exec *self,
+                        const struct participant_handoff *handoff, uint64_t now_ns) {
+    const struct node_id gateway = participant__gateway(self);
+    if (is_held(handoff, now_ns)) {
+        return node_id_equal(gateway, handoff->owner) ? 0 : handoff->taken_ns + LINGER_NS;
+    }
+    if (handoff->next.v == 0) { return 0; }
+    if (handoff->pending != NULL) { return UINT64_MAX; }
+    if (node_id_equal(gateway, handoff->next)) { return handoff->free_ns; }
+    return handoff->free_ns + trip_ns(self, handoff->next) * 3 / 2 + REACTION_NS + MARGIN_NS;
+}
+
+bool participant__awaits_turn(struct participant_exec *self,
+                              const struct command_commit_reader *commit) {
+    self->lock = participant_lock_use_of(*commit);
+    if (!self->lock.is_marked) { self->lock.kind = PARTICIPANT_NO_LOCK; }
+    struct participant_handoff *handoff = slot_of(self);
+    if (self->lock.kind != PARTICIPANT_ACQUIRES || handoff->lock_hash != self->lock.hash) {
+        return false;
+    }
+    const uint64_t now_ns = participant__now(self->participant);
+    const uint64_t halfway_ns = self->arrived_ns + (self->deadline_ns - self->arrived_ns) / 2;
+    const uint64_t until_ns = min_u64(turn_ns(self, handoff, now_ns), halfway_ns);
+    if (now_ns >= until_ns) { return false; }
+    if (is_held(handoff, now_ns)) { note_loser(handoff, self, now_ns); }
+    MARK("participant.awaits_lock_turn");
+    return participant__park_in_line(self, WAITROOM_PASSES_BY, line_of(self), until_ns);
+}
+
 // A gateway that has just lost keeps a turn that it misses, because its waiter is still retrying.
 static void note_winner(struct participant_handoff *self, const struct participant_exec *winner,
                         uint64_t now_ns) {
+    self->owner = participant__gateway(winner);
+    self->taken_ns = now_ns;
     if (self->next.v != 0 &&
         (node_id_equal(participant__gateway(winner), self->next) || now_ns >= self->forfeit_ns)) {
         self->previous = self->next;
@@ -108,11 +119,13 @@ static void note_winner(struct participant_handoff *self, const struct participa
     }
 }
 
-void participant__note_release(const struct participant_exec *self) {
+void participant__note_lock_proposal(const struct participant_exec *self) {
     ASSERT(self->pending);
-    if (self->lock.kind == PARTICIPANT_RELEASES && slot_of(self)->lock_hash == self->lock.hash) {
-        slot_of(self)->release = self;
-    }
+    struct participant_handoff *handoff = slot_of(self);
+    if (self->lock.kind == PARTICIPANT_NO_LOCK || handoff->lock_hash != self->lock.hash) { return; }
+    const bool takes = self->lock.kind == PARTICIPANT_ACQUIRES && handoff->pending == NULL &&
+                       participant__now(self->participant) >= handoff->free_ns;
+    if (takes || self->lock.kind == PARTICIPANT_RELEASES) { handoff->pending = self; }
 }
 
 void participant__note_lock_use(const struct participant_exec *self, enum status applied) {
@@ -125,8 +138,8 @@ void participant__note_lock_use(const struct participant_exec *self, enum status
         }
         note_loser(handoff, self, now_ns);
     }
-    if (handoff->release == self) {
-        handoff->release = NULL;
+    if (handoff->pending == self) {
+        handoff->pending = NULL;
         waitroom_pass(self->participant->room, self->shard, line_of(self));
     }
     if (handoff->lock_hash != self->lock.hash || applied != STATUS_OK) { return; }

@@ -169,8 +169,10 @@ struct participant_handoff {
     uint64_t forfeit_ns;      // after this, `next` loses a turn that it misses
     uint64_t held_until_ns;   // the lock is known to be held until then
     uint64_t free_ns;         // and is free then, unless it is renewed
-    // The latest release, while it is pending. It is only compared.
-    const struct participant_exec *release;
+    struct node_id owner;     // the gateway of the latest acquisition
+    uint64_t taken_ns;        // when that was applied
+    // The latest release or attempt on the free lock, while it is pending. It is only compared.
+    const struct participant_exec *pending;
 };
 
 // A large result that was sent. A collision in the table costs only a copy.
@@ -380,7 +382,7 @@ enum participant_yield participant__yield_to_reservation(struct participant_exec
 NODISCARD bool participant__awaits_turn(struct participant_exec *self,
                                         const struct command_commit_reader *commit);
 // Call the first once a commit is pending, and the second with its result, even a failure.
-void participant__note_release(const struct participant_exec *self);
+void participant__note_lock_proposal(const struct participant_exec *self);
 void participant__note_lock_use(const struct participant_exec *self, enum status applied);
 
 // --- participant_read.c ---

@@ -530,7 +530,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     self->unchanged_until = has_own_reads ? HLC_MAX : HLC_ZERO;
     self->proposed_txn = reader.txn;
     ended = propose_writes(self, replica, merges, NULL, out);
-    if (self->pending) { participant__note_release(self); }
+    if (self->pending) { participant__note_lock_proposal(self); }
     participant__unreserve(self, reader.txn);
     self->entry = SLICE_EMPTY;  // the log has its own copy
     participant_recycle(self->participant, &entry);

@@ -91,7 +91,9 @@ func (db *DB) lock(ctx context.Context, key string, options LockOptions) (*Lock,
 		if err.Status != ErrLockBusy && !err.retryable() || !time.Now().Before(end) {
 			return nil, withoutDoubt(err)
 		}
-		sleep(ctx.Done(), jitter(4)) // The node may have stopped waiting early.
+		if err.Status != ErrLockBusy { // After a lost race, the node's queue waits for this call.
+			sleep(ctx.Done(), jitter(4))
+		}
 	}
 }
 

@@ -137,6 +137,27 @@ TEST(test_a_gateway_beyond_the_retry_interval_gets_its_turns) {
     expect_rotation(900, 0);
 }
 
+// Regression: each hand-over waited 2 ms, and cost every other gateway a failed commit.
+TEST(test_quick_owners_hand_over_without_a_timer_or_a_failed_commit) {
+    const uint32_t gateways[] = {LEADER, FOLLOWER, DISTANT};
+    struct world_call calls[3];
+    world->far_ns = 200000;
+    (void)attempt(LEADER, STATUS_OK);
+    (void)attempt(FOLLOWER, STATUS_CONDITION_FAILED);
+    release(OWNER);
+    for (size_t i = 0; i < 3; i++) {
+        put_if_absent(&calls[i], gateways[i], OWNER, TIMEOUT_MS);
+    }
+    for (size_t i = 1; i <= 30; i++) {
+        struct world_call *call = &calls[i % 3];
+        assert_in_range(finish(call), 0, 1);
+        assert_int_equal(call->status, STATUS_OK);
+        world_run(world, 1);
+        release(OWNER);
+        if (i <= 27) { put_if_absent(call, gateways[i % 3], OWNER, TIMEOUT_MS); }
+    }
+}
+
 TEST(test_turns_are_remembered_while_the_lock_is_held) {
     expect_rotation(ROUND_TRIP_MS, 5000);
 }
@@ -182,6 +203,12 @@ TEST(test_a_poller_does_not_take_the_turn_at_a_release) {
     put_if_absent(&poll, LEADER, OWNER, TIMEOUT_MS);
     (void)finish(&released);
     expect_distant_gateway_to_beat(&poll);
+}
+
+TEST(test_an_attempt_soon_fails_if_the_new_owner_keeps_the_lock) {
+    hold_while_distant_gateway_waits();
+    assert_in_range(attempt(FOLLOWER, STATUS_CONDITION_FAILED), 3, 7);
+    assert_in_range(attempt(FOLLOWER, STATUS_CONDITION_FAILED), 0, 1);
 }
 
 TEST(test_a_turn_is_kept_at_an_expiry) {
