@@ -29,8 +29,10 @@ SECTIONS = {
     "idempotent-requests": ("how-to/transactions.md", "Idempotent requests"),
     "job-queue": ("how-to/outbox.md", "Build a job queue"),
     "pagination": ("reference/tuples.md", "Paginate a list"),
+    "purchase": ("how-to/transactions.md", "Transfers without reads"),
     "rate-limiter": ("how-to/counters.md", "Build a rate limiter"),
     "secondary-indexes": ("how-to/collections.md", "Declare and use indexes"),
+    "transfer": ("how-to/counters.md", "Transfer in one round trip"),
 }
 
 
@@ -191,6 +193,33 @@ class FaultTest(unittest.TestCase):
                          {order: f"item {number}" for number, order in enumerate(orders)})
         self.assertTrue(all(row.expires_at for row in self.db.scan(("request",))))
 
+    def transfers(self):
+        recipes = self.load("transfer")
+        for number in self.rounds():
+            payer, payee = f"a{number}", f"z{number}"
+            recipes[number % 2].call("open_account", payer, 25)
+            accepted = []
+            for _ in range(2):
+                for recipe in recipes:
+                    recipe.begin("transfer", payer, payee, 7)
+                accepted.append(sum(recipe.result() for recipe in recipes))
+            self.assertEqual([recipe.call("transfer", payer, payee, 5) for recipe in recipes], [False, False])
+            self.assertEqual((accepted, self.db.get_many([f"balance/{payer}", f"balance/{payee}"])), ([2, 1], [b"4", b"21"]))
+            yield
+
+    def purchases(self):
+        recipes, sold = self.load("purchase", ["python"] * 2), 0
+        for number in self.rounds():
+            self.db.commit(lightcone.set_counter(f"stock/{number}", 1), lightcone.set_counter(f"balance/c{number}", 30))
+            self.assertEqual(recipes[0].call("buy", f"{number}-dear", f"c{number}", str(number), 31), "insufficient funds")
+            for index, recipe in enumerate(recipes):
+                recipe.begin("buy", f"{number}-{index}", f"c{number}", str(number), 10)
+            self.assertCountEqual([recipe.result() for recipe in recipes], ["bought", "sold out"])
+            sold += 1
+            self.assertEqual(self.db.get_many([f"balance/c{number}", "balance/shop"]), [b"20", b"%d" % (10 * sold)])
+            self.assertEqual(self.db.count("order/"), sold)
+            yield
+
     def split(self, key):
         def done():
             shard = [it for it in self.cluster.shards("app", self.cluster.nodes[0]) if it.start[4:] <= key][-1]
@@ -200,7 +229,8 @@ class FaultTest(unittest.TestCase):
         wait(done, 120, f"the split at {key}")
 
     def test_all_recipes_run_together_between_regions(self):
-        counts = dict.fromkeys([self.job_queue, self.pagination, self.rate_limiter, self.cache, self.secondary_indexes, self.idempotent_requests], 0)
+        counts = dict.fromkeys([self.job_queue, self.pagination, self.rate_limiter, self.cache, self.secondary_indexes, self.idempotent_requests,
+                                self.transfers, self.purchases], 0)
 
         def drive(workload):
             for _ in workload():
@@ -219,6 +249,7 @@ class FaultTest(unittest.TestCase):
         keys = [b"job/3", b"flag/3", lightcone.pack(("post", "ann", 4)), b"rate/2", lightcone.pack(("users", "index", 2, "Rome")), b"job/p"]
         progress()
         self.split(lightcone.pack(("order", "8")))
+        self.split(b"balance/m")
         for (harm, heal), key in zip(faults, keys, strict=True):
             progress()
             self.split(key)
