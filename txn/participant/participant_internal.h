@@ -183,6 +183,13 @@ struct participant_sent {
 };
 enum { PARTICIPANT_SENT_MAX = 1024, PARTICIPANT_RUNNING_BUCKETS = 4096 };
 
+// A node to which the round trip was recently short. A collision in the table forgets that.
+struct participant_neighbor {
+    struct node_id node;
+    uint64_t until_ns;
+};
+enum { PARTICIPANT_NEIGHBORS = 128 };
+
 struct participant {
     struct participant_config config;
     uint8_t retry_after[sizeof(uint32_t)];  // payload of the latest OVERLOADED
@@ -209,6 +216,7 @@ struct participant {
     struct participant_reservation *reservations;            // by shard
     struct participant_wait waits[PARTICIPANT_TIMED_WAITS];  // by a hash of shard and id
     struct participant_handoff handoffs[PARTICIPANT_HANDOFFS];
+    struct participant_neighbor neighbors[PARTICIPANT_NEIGHBORS];
     struct participant_latches latches;
     struct participant_inflight inflight;
     struct participant_pause *pauses;  // of shards that are about to split or merge

@@ -31,6 +31,7 @@
 #define CLOSED_NS     UINT64_C(20000000)  // a follower waits for its closed timestamp
 #define CLOSED_US_MAX UINT64_C(50000)     // if it lags by no more
 #define NEAR_NS       UINT64_C(10000000)  // a round trip below the average wait for a heartbeat
+#define NEAR_KEPT_NS  UINT64_C(10000000000)
 
 static struct participant_exec *exec_of_read(struct replica_read *read) {
     return (struct participant_exec *)(void *)((char *)read -
@@ -539,11 +540,16 @@ static void check_closed(const struct participant_exec *self) {
     ASSERT(hlc_before(self->read.timestamp, lock_table_min_prepared(locks)));
 }
 
-// Returns an upper bound on the round trip from the read's gateway to the leader.
-static uint64_t detour_ns(const struct participant_exec *self, struct node_id leader) {
-    const struct participant_config *config = &self->participant->config;
-    return config->round_trip_ns(config->ctx, participant__gateway(self)) +
-           config->round_trip_ns(config->ctx, leader);
+// Load also delays replies, so a node counts as distant only after a while without a short round
+// trip. One that has not been measured, such as this one, is near.
+static bool is_near(struct participant *self, struct node_id node) {
+    const uint64_t now_ns = participant__now(self);
+    const uint64_t trip_ns = self->config.round_trip_ns(self->config.ctx, node);
+    struct participant_neighbor *seen = &self->neighbors[node.v % PARTICIPANT_NEIGHBORS];
+    if (trip_ns != 0 && trip_ns < NEAR_NS) {
+        *seen = (struct participant_neighbor){node, now_ns + NEAR_KEPT_NS};
+    }
+    return trip_ns == 0 || (node_id_equal(seen->node, node) && now_ns < seen->until_ns);
 }
 
 // Lags by so little, and is so far away, that waiting is shorter than asking the leader.
@@ -553,7 +559,8 @@ static bool may_close_soon(const struct participant_exec *self, const struct rep
     const struct hlc_ts wanted = hlc_larger(self->read.at, self->read.at_least);
     return frontiers.closed.v != 0 && frontiers.health == RAFT_WHOLE &&
            !hlc_before(hlc_add_us(frontiers.closed, CLOSED_US_MAX), wanted) &&
-           detour_ns(self, frontiers.leader) >= NEAR_NS;
+           !(is_near(self->participant, frontiers.leader) &&
+             is_near(self->participant, participant__gateway(self)));
 }
 
 // The closed timestamp is not stored, and without a leader nothing raises it after a restart. But

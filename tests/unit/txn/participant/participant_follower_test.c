@@ -166,6 +166,27 @@ static void test_follower_near_the_leader_does_not_wait(void **state) {
     assert_int_equal(mark_count("participant.waits_for_closed"), 0);
 }
 
+static bool is_session_read_forwarded(void) {
+    const struct hlc_ts token = put(KEY("a"), SLICE_LITERAL("1"));
+    const uint64_t before = forwarded(2);
+    struct world_call call;
+    read_a(2, &call, (struct command_snapshot){COMMAND_SESSION, .at_least = token});
+    shows(&call, "1");
+    world_call_deinit(&call);
+    return forwarded(2) > before;
+}
+
+static void test_follower_does_not_mistake_slow_replies_for_distance(void **state) {
+    (void)state;
+    world->far_ns = 1000000;
+    assert_true(is_session_read_forwarded());
+    world->far_ns = FAR_NS;
+    assert_true(is_session_read_forwarded());
+    world_run(world, 10000);
+    (void)put(KEY("a"), SLICE_LITERAL("0"));
+    assert_false(is_session_read_forwarded());
+}
+
 // Regression: the read slept on for up to 2 ms after the ceiling had been renewed.
 static void test_a_waiting_read_is_due_when_its_entry_is_applied(void **state) {
     (void)state;
@@ -441,6 +462,7 @@ int main(void) {
         TEST(test_follower_is_asked_before_the_leader),
         TEST(test_follower_that_hears_nothing_is_passed_by),
         TEST(test_follower_near_the_leader_does_not_wait),
+        TEST(test_follower_does_not_mistake_slow_replies_for_distance),
         TEST(test_a_waiting_read_is_due_when_its_entry_is_applied),
         TEST(test_follower_waits_a_little_for_a_token),
         TEST(test_follower_sends_on_what_it_has_not_closed),
