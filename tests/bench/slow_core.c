@@ -4,8 +4,9 @@
 //
 // The core: each nanosecond of the loop's CPU time must take `core_factor` nanoseconds. The loop
 // sleeps off the difference within its turn, so the node counts that time as busy. Each sleep cools
-// the caches, so there is usually one per turn, just before the loop writes to its peers. Time
-// spent waiting for a real core counts as sleep.
+// the caches, so there is usually one per turn, just before the loop writes to its peers. A turn
+// that goes on working after a write sleeps again before it writes or polls; otherwise that work
+// would seem to take no time. Time spent waiting for a real core counts as sleep.
 //
 // The clocks: only the node's own code and libuv see slow time. gRPC and RocksDB pass their
 // readings to the kernel as deadlines. So do the node's other threads with CLOCK_MONOTONIC.
@@ -28,6 +29,7 @@ enum {
     SECOND_NS = 1000000000,
     PACES_MAX = 1024,
     CHARGE_EVERY_NS = 500000,  // reading the CPU time is a system call
+    CHARGE_AGAIN_NS = 150000,  // after the first write of a turn
     SLEEP_NS_MIN = 1000000,
     UNPAID_CPU_NS_MAX = 2000000,  // for a loop that does not write
     CREDIT_NS_MAX = 50000000,
@@ -64,6 +66,7 @@ static _Thread_local struct {
     int64_t charged_ns;  // when
     int64_t cpu_ns;      // at that time
     int64_t polled_ns;   // since that time
+    int64_t awake_ns;    // when the sleep that followed it ended
     int64_t debt_ns;
 } self __attribute__((tls_model("initial-exec")));
 
@@ -139,14 +142,15 @@ static int64_t charge(int64_t now_ns, int64_t unpaid_cpu_ns_max) {
     self.debt_ns += used_ns * pace->core_factor - (elapsed_ns - self.polled_ns);
     if (self.debt_ns < -CREDIT_NS_MAX) { self.debt_ns = -CREDIT_NS_MAX; }
     if (pace->core_factor == 1) { self.debt_ns = 0; }
-    self.charged_ns = now_ns;
+    self.charged_ns = self.awake_ns = now_ns;
     self.cpu_ns = cpu_ns;
     self.polled_ns = 0;
     if (self.debt_ns < SLEEP_NS_MIN + unpaid_cpu_ns_max * pace->core_factor) { return now_ns; }
     const struct timespec debt = timespec_of(self.debt_ns);
     (void)nanosleep(&debt, NULL);
     self.cpu_ns = real_ns(CLOCK_THREAD_CPUTIME_ID);  // the sleep is not the node's work
-    return real_ns(CLOCK_MONOTONIC);
+    self.awake_ns = real_ns(CLOCK_MONOTONIC);
+    return self.awake_ns;
 }
 
 static bool is_slow(clockid_t clock, const void *caller) {
@@ -173,10 +177,19 @@ int clock_gettime(clockid_t clock, struct timespec *out) {
     return 0;
 }
 
+static void charge_again(void) {
+    const int64_t now_ns = real_ns(CLOCK_MONOTONIC);
+    if (now_ns - self.awake_ns >= CHARGE_AGAIN_NS) { (void)charge(now_ns, CHARGE_AGAIN_NS / 2); }
+}
+
 static void before_write(const void *caller) {
-    if (!self.is_in_turn || self.has_written || !contains(libuv_code, caller)) { return; }
-    self.has_written = true;
-    (void)charge(real_ns(CLOCK_MONOTONIC), 0);
+    if (!self.is_in_turn || !contains(libuv_code, caller)) { return; }
+    if (self.has_written) {
+        charge_again();
+    } else {
+        self.has_written = true;
+        (void)charge(real_ns(CLOCK_MONOTONIC), 0);
+    }
 }
 
 ssize_t write(int fd, const void *data, size_t size) {
@@ -197,6 +210,7 @@ ssize_t writev(int fd, const struct iovec *parts, int count) {
 static int before_poll(const void *caller, int timeout_ms) {
     if (!contains(libuv_code, caller)) { return timeout_ms; }
     if (!self.runs_libuv) { adopt_thread(); }
+    if (self.has_written) { charge_again(); }
     const int64_t now_ns = real_ns(CLOCK_MONOTONIC);
     self.polled_ns -= now_ns;
     self.is_in_turn = self.has_written = false;
