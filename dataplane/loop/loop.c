@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Design: four libuv handles make a loop. `bell` (uv_poll) empties the mailbox; `timer` keeps the
-// one deadline; `turn` (uv_prepare) runs when sockets, timers and tasks of this turn are done and
-// before the kernel is asked to block; that is where a batch belongs. The first turn comes before
-// anything has happened, so that the owner can set its first deadline there.
+// Design: five libuv handles make a loop. `bell` (uv_poll) starts `drain` (uv_check), which empties
+// the mailbox after the sockets, so that a peer's request need not wait for tasks; `timer` keeps
+// the one deadline; `turn` (uv_prepare) runs when sockets, timers and tasks of this turn are done
+// and before the kernel is asked to block; that is where a batch belongs. The first turn comes
+// before anything has happened, so that the owner can set its first deadline there.
 //
 // The bell is an eventfd. With uv_async, libuv 1.44 spins until the sender has left uv_async_send,
 // which takes long if the loop has just preempted a sender of low priority.
@@ -41,6 +42,7 @@ struct loop {
     uv_loop_t uv;
     uv_poll_t bell;
     int bell_fd;
+    uv_check_t drain;
     uv_timer_t timer;
     uv_prepare_t turn;
     struct mailbox mailbox;
@@ -95,6 +97,7 @@ static void stop_now(struct loop *self) {
     } while (!mailbox_close(&self->mailbox));
     uv_close((uv_handle_t *)&self->timer, NULL);
     uv_close((uv_handle_t *)&self->turn, NULL);
+    uv_close((uv_handle_t *)&self->drain, NULL);
     uv_close((uv_handle_t *)&self->bell, NULL);
 }
 
@@ -106,10 +109,9 @@ uint64_t loop_work_began_ns(const struct loop *self) {
     return self->woke_ns;
 }
 
-static void on_bell(uv_poll_t *bell, int status, int events) {
-    struct loop *self = bell->data;
-    ASSERT(status == 0);
-    (void)events;
+static void on_drain(uv_check_t *drain) {
+    struct loop *self = drain->data;
+    uv_check_stop(drain);
     (void)eventfd_read(self->bell_fd, &(eventfd_t){0});
     loop_note_work(self);
     // What is posted from now on rings again; one take per turn keeps a turn bounded.
@@ -118,6 +120,14 @@ static void on_bell(uv_poll_t *bell, int status, int events) {
     if (!self->stopping && atomic_load_explicit(&self->stop_asked, memory_order_acquire)) {
         stop_now(self);
     }
+}
+
+static void on_bell(uv_poll_t *bell, int status, int events) {
+    struct loop *self = bell->data;
+    ASSERT(status == 0);
+    (void)events;
+    int rc = uv_check_start(&self->drain, on_drain);
+    ASSERT(rc == 0);
 }
 
 static void on_timer(uv_timer_t *timer) {
@@ -169,9 +179,12 @@ static void attach(struct loop *self) {
     ASSERT(rc == 0);
     rc = uv_prepare_start(&self->turn, on_prepare);
     ASSERT(rc == 0);
+    rc = uv_check_init(&self->uv, &self->drain);
+    ASSERT(rc == 0);
     rc = uv_poll_start(&self->bell, UV_READABLE, on_bell);
     ASSERT(rc == 0);
     self->bell.data = self;
+    self->drain.data = self;
     self->timer.data = self;
     self->turn.data = self;
 }

@@ -180,7 +180,7 @@ void transport_condemn_peer(struct transport *self, struct node_id node);
 // is set again.
 void transport_remove_peer(struct transport *self, struct node_id node);
 
-// Adds a message to the peer's batch; it leaves at the next transport_turn. It may be lost, for the
+// Adds a message to the peer's batch; it leaves by the next transport_turn. It may be lost, for the
 // reasons counted in the stats; port/env.h promises no more. Not for the node itself.
 void transport_send(struct transport *self, struct node_id node, enum peer_message_type type,
                     struct slice body);

@@ -112,6 +112,7 @@ struct transport_connection {
     struct transport_connection *dirty_next;
 
     struct transport_input input;
+    uint64_t types_read;  // a bit for each type of message in the latest read
     struct transport_reassembly reassembly;
     struct transport_frame *large;    // being sent in fragments, or NULL
     size_t large_offset;              // of the next fragment in its payload

@@ -6,6 +6,7 @@
 #include "dataplane/transport/transport_internal.h"
 #include "dataplane/transport/transport_tls.h"
 
+#include <assert.h>
 #include <string.h>
 
 // One message of a checked frame. The handler may close the connection; the caller looks.
@@ -26,6 +27,8 @@ static void deliver(struct transport_connection *conn, struct bytes *owner,
             self->stats.messages_blocked++;
             return;
         }
+        static_assert(PEER_MESSAGE_TYPE_COUNT <= 64, "each type has a bit");
+        conn->types_read |= UINT64_C(1) << item.type;
         handlers->on_message(handlers->ctx, conn->peer->node, (enum peer_message_type)item.type,
                              owner, item.body);
     } else if (item.type == PEER_JOIN && handlers->on_join != NULL) {
@@ -130,6 +133,16 @@ static void on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *out) {
     *out = uv_buf_init((char *)room, (unsigned)size);
 }
 
+// A peer that sends only requests shares no busy shard with this node, so the rest of the turn
+// would rarely add to its frame. These are mostly ticks of strict keyspaces. Answered at the end of
+// the turn, their successors would just miss the next one.
+static void respond_early(struct transport_connection *conn) {
+    if (conn->state != TRANSPORT_OPEN || conn->types_read != UINT64_C(1) << PEER_REQUEST) {
+        return;
+    }
+    if (conn->peer->out != NULL) { transport__connection_flush(conn->peer->out); }
+}
+
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *from) {
     struct transport_connection *conn = stream->data;
     if (size == 0) { return; }  // nothing there after all
@@ -140,12 +153,14 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *from) {
         return;
     }
     conn->transport->stats.bytes_received += (uint64_t)size;
+    conn->types_read = 0;
     if (conn->filter == NULL) {
         transport_input_commit(&conn->input, (size_t)size);
         handle_frames(conn);
     } else {
         handle_wire(conn, slice_make(from->base, (size_t)size));
     }
+    respond_early(conn);
 }
 
 void transport__receive_start(struct transport_connection *conn) {

@@ -71,3 +71,15 @@ lightcone_cc_test(
         "//dataplane/transport",
     ],
 )
+
+lightcone_cc_test(
+    name = "transport_respond_test",
+    srcs = ["transport_respond_test.c"],
+    waits = True,
+    deps = [
+        ":mesh",
+        "//dataplane/base",
+        "//dataplane/loop",
+        "//dataplane/transport",
+    ],
+)
