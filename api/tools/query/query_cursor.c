@@ -32,8 +32,11 @@ static int on_disconnect(sqlite3_vtab *table) {
 static int on_find_function(sqlite3_vtab *table, int count, const char *name,
                             void (**out)(sqlite3_context *, int, sqlite3_value **),
                             void **out_ctx) {
-    (void)table, (void)out_ctx;
-    if (count != 2 || sqlite3_stricmp(name, "has") != 0) { return 0; }
+    (void)out_ctx;
+    if (count != 2) { return 0; }
+    if (sqlite3_stricmp(name, "has") != 0) {
+        return query__join_find_function(((struct query_table *)table)->query, name, out);
+    }
     *out = query__value_has;
     return SQLITE_INDEX_CONSTRAINT_FUNCTION;
 }
@@ -122,8 +125,7 @@ static enum status add_list(struct query_cursor *self, uint32_t position, sqlite
     return code == SQLITE_OK || code == SQLITE_DONE ? st : query__fail_memory(query);
 }
 
-// Moves on until the cursor is at a document, or at its end.
-static int settle(struct query_cursor *self, const struct query_value *values) {
+int query__cursor_settle(struct query_cursor *self, const struct query_value *values) {
     self->document = SLICE_EMPTY;
     self->columns_read = 0;
     while (self->probe < self->probes.count) {
@@ -147,6 +149,7 @@ static int on_filter(sqlite3_vtab_cursor *cursor, int number, const char *descri
     (void)description;
     struct query_cursor *self = (struct query_cursor *)cursor;
     self->plan = self->table->plans[number];
+    count -= self->plan->has_join;
     self->table->search_count++;
     self->probe = 0;
     self->ordinal = 0;
@@ -171,7 +174,12 @@ static int on_filter(sqlite3_vtab_cursor *cursor, int number, const char *descri
         (void)query__probes_add(&self->probes, self->plan, values);
     }
     query__probes_finish(&self->probes, list >= 0);
-    const int code = st == STATUS_OK ? settle(self, list >= 0 ? NULL : values) : SQLITE_ERROR;
+    self->is_hashed =
+        st == STATUS_OK && self->plan->has_join && query__hash_search(self, arguments[count]);
+    int code = self->table->query->report->err.status == STATUS_OK ? SQLITE_OK : SQLITE_ERROR;
+    if (code == SQLITE_OK && !self->is_hashed) {
+        code = query__cursor_settle(self, list >= 0 ? NULL : values);
+    }
     for (int i = 0; i < count; i++) {
         sqlite3_value_free(copies[i]);
     }
@@ -180,9 +188,15 @@ static int on_filter(sqlite3_vtab_cursor *cursor, int number, const char *descri
 
 static int on_next(sqlite3_vtab_cursor *cursor) {
     struct query_cursor *self = (struct query_cursor *)cursor;
-    self->row++;
     self->ordinal++;
-    return settle(self, NULL);
+    if (self->is_hashed) {
+        self->entry++;
+        query__hash_settle(self);
+        return SQLITE_OK;
+    }
+    self->row++;
+    self->plan->hash.visits++;
+    return query__cursor_settle(self, NULL);
 }
 
 static int on_eof(sqlite3_vtab_cursor *cursor) {

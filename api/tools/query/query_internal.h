@@ -15,6 +15,8 @@
 enum { QUERY_COLUMN_ID, QUERY_COLUMN_KEY, QUERY_COLUMN_DOC, QUERY_COLUMN_FIELDS };
 enum { QUERY_EQUALS_MAX = 8, QUERY_TERMS_MAX = QUERY_EQUALS_MAX + 2 };
 enum { QUERY_PAGE_ROWS_MIN = 32, QUERY_PAGE_ROWS_MAX = 1000, QUERY_WINDOW_FIRST = 16 };
+// A join's constraint has this operator, plus its number. has() has the one below.
+enum { QUERY_JOINS_MAX = 64, QUERY_JOIN_OP_FIRST = SQLITE_INDEX_CONSTRAINT_FUNCTION + 1 };
 
 #define QUERY_TIME_COLLATION "TIME"
 
@@ -28,8 +30,11 @@ struct query {
     uint64_t flushed_ns;
     bool has_collated_in;
     bool has_nested_compound;
-    bool has_integer_table;          // a collection without string keys
-    size_t cache_size;               // in bytes
+    bool has_integer_table;                    // a collection without string keys
+    size_t cache_size;                         // in bytes
+    size_t hashed_size;                        // likewise
+    struct slice join_paths[QUERY_JOINS_MAX];  // each joined field, as a literal in the statement
+    uint32_t join_count;
     struct query_cursor *last_read;  // the cursor that SQLite took a column from last
 };
 
@@ -64,6 +69,8 @@ struct query_token {
 
 // Returns an array for mem_free, with an END before the first token and one after the last.
 struct query_token *query__tokenize(const char *sql);
+// Returns where the token begins or ends in the statement, including its quotes.
+const char *query__token_edge(const struct query_token *token, bool is_end);
 // Whether the token is this keyword or sign.
 bool query__token_is(const struct query_token *token, const char *text);
 // Likewise for a list that ends with NULL.
@@ -93,8 +100,15 @@ NODISCARD enum status query__time_check_literals(struct query *self,
 // --- query_rewrite.c
 
 // Appends a valid statement, changed so that comparisons with a time compare instants, and those
-// with a number compare numbers. Returns whether that took a change.
-bool query__rewrite(const struct query *query, const char *sql, struct buf *out);
+// with a number compare numbers, and joins on fields can be hashed. Returns whether that took a
+// change. `sql` must last as long as the query runs.
+bool query__rewrite(struct query *query, const char *sql, struct buf *out);
+
+// --- query_join.c
+
+// xFindFunction, for the calls that the rewrite adds to joins.
+int query__join_find_function(const struct query *query, const char *name,
+                              void (**out)(sqlite3_context *, int, sqlite3_value **));
 
 // --- query_convert.c: the SQL functions that the rewrite inserts
 
@@ -207,6 +221,24 @@ struct query_term {
     bool is_literal;
 };
 
+struct query_hash_entry {
+    uint64_t hash;
+    struct query_page *page;  // a reference
+    uint64_t row, ordinal;
+};
+
+// The rows that a plan's latest probes find, by the hash of a joined field.
+struct query_hash {
+    uint8_t *probes;
+    size_t probes_size;
+    uint64_t visits;  // rows that searches with these probes have passed
+    bool is_built;
+    bool has_failed;  // the rows do not fit, or one is not JSON; all searches then read them again
+    struct query_hash_entry *entries;
+    size_t count, capacity;
+    size_t size;  // in bytes, with the pages
+};
+
 struct query_plan {
     const struct query_index *index;  // NULL = by key if there is a term, or else all documents
     struct query_term terms[QUERY_TERMS_MAX];  // equalities in field order, then bounds
@@ -214,6 +246,9 @@ struct query_plan {
     bool is_ordered;  // SQLite relies on the index's order
     bool is_reverse;
     bool count_only;  // no column is used
+    bool has_join;    // a search's last value is that of a joined field
+    uint32_t join;
+    struct query_hash hash;
 };
 
 // xBestIndex
@@ -254,7 +289,7 @@ struct lc_doc_find query__probe_find(const struct query_table *table, struct sli
 struct query_cursor {
     sqlite3_vtab_cursor base;
     struct query_table *table;
-    const struct query_plan *plan;
+    struct query_plan *plan;
     struct query_probes probes;
     size_t probe;             // the current one; probes.count = the search has ended
     struct query_page *page;  // NULL = the probe has not been read
@@ -262,10 +297,23 @@ struct query_cursor {
     uint64_t ordinal;         // of the row within the search
     uint64_t columns_read;    // of this row, one bit each
     struct slice document;    // this row's, once it has been validated
+    bool is_hashed;           // the rows come from the plan's hash table
+    uint64_t hash;
+    size_t entry;
     struct buf scratch;
 };
 
 extern const sqlite3_module query__module;
+// Moves on until the cursor is at a document of its probes, or at its end. Returns SQLite's code.
+int query__cursor_settle(struct query_cursor *self, const struct query_value *values);
+
+// --- query_hash.c: joins on fields without an index
+
+// Starts a search whose probes are listed. Returns false if it must read them itself.
+bool query__hash_search(struct query_cursor *cursor, sqlite3_value *value);
+// Moves the cursor to the row of its entry, or to its end.
+void query__hash_settle(struct query_cursor *cursor);
+void query__hash_clear(struct query_hash *self, struct query *query);
 
 // --- query_fetch.c: pages, from the cache or the source
 

@@ -11,6 +11,8 @@ static const double ROWS = 1e6;
 static const double REQUEST_COST = 20;  // in rows
 static const double INDEXED_ROW_COST = 1.5;
 static const double IN_VALUES = 5;
+// A hash join still reads all rows once, so it must not displace a join order that uses an index.
+static const double HASHED_COST_FACTOR = 0.75;
 
 static const char VIRTUAL[] = " VIRTUAL TABLE INDEX ";
 enum { MARK_SCAN = '\1', MARK_SEARCH = '\2' };  // begin the descriptions of our tables
@@ -191,6 +193,21 @@ static struct candidate choose(const struct query_table *table, sqlite3_index_in
     return best;
 }
 
+// Passes the value of a joined field to each search, after those of the terms.
+static void add_join(sqlite3_index_info *info, struct candidate *self) {
+    for (int i = 0; i < info->nConstraint && self->rows > IN_VALUES; i++) {
+        const struct sqlite3_index_constraint *constraint = &info->aConstraint[i];
+        if (constraint->usable && constraint->iColumn == QUERY_COLUMN_DOC &&
+            constraint->op >= QUERY_JOIN_OP_FIRST) {
+            self->plan.has_join = true;
+            self->plan.join = (uint32_t)(constraint->op - QUERY_JOIN_OP_FIRST);
+            self->cost *= HASHED_COST_FACTOR;
+            info->aConstraintUsage[i].argvIndex = (int)self->plan.term_count + 1;
+            return;
+        }
+    }
+}
+
 // `tags = 'red'` would compare the whole array, and silently match nothing.
 static enum status check_arrays(const struct query_table *table, sqlite3_index_info *info) {
     for (int i = 0; i < info->nConstraint; i++) {
@@ -253,6 +270,10 @@ static char *describe(const struct query_table *table, sqlite3_index_info *info,
         text_add_string(&text, plan->is_reverse ? " IN REVERSE ORDER" : " IN ORDER");
     }
     if (plan->count_only) { text_add_string(&text, " COUNTING ONLY"); }
+    if (plan->has_join) {
+        text_add_string(&text, " HASHED BY doc->>");
+        text_add(&text, table->query->join_paths[plan->join]);
+    }
     char *description = sqlite3_mprintf("%s", text_string(&text));
     buf_deinit(&text);
     return description;
@@ -275,7 +296,8 @@ void query__plan_explain(struct buf *out, const char *detail) {
 int query__plan_choose(sqlite3_vtab *table, sqlite3_index_info *info) {
     struct query_table *self = (struct query_table *)table;
     if (check_arrays(self, info) != STATUS_OK) { return SQLITE_ERROR; }
-    const struct candidate best = choose(self, info);
+    struct candidate best = choose(self, info);
+    add_join(info, &best);
     struct query_plan *plan = sqlite3_malloc(sizeof(*plan));
     if (plan == NULL) { return SQLITE_NOMEM; }
     *plan = best.plan;

@@ -168,20 +168,15 @@ static void convert_argument(struct rewriter *self, const struct query_token *na
 
 // --- Statements
 
-static const char *edge(const struct query_token *token, bool is_end) {
-    const size_t quote = token->kind == QUERY_TOKEN_STRING || token->kind == QUERY_TOKEN_NAME;
-    const char *text = (const char *)token->text.data;
-    return is_end ? text + token->text.size + quote : text - quote;
-}
-
-bool query__rewrite(const struct query *query, const char *sql, struct buf *out) {
+bool query__rewrite(struct query *query, const char *sql, struct buf *out) {
     struct query_token *tokens = query__tokenize(sql);
     size_t count = 1;
-    while (tokens[count].kind != QUERY_TOKEN_END) {
-        count++;
+    bool has_collation = false;
+    for (; tokens[count].kind != QUERY_TOKEN_END; count++) {
+        has_collation |= query__token_is(&tokens[count], "COLLATE");
     }
     struct marks *marks = mem_alloc_array(count, sizeof(*marks));
-    struct rewriter rewriter = {query, tokens, marks, .has_changed = false};
+    struct rewriter rewriter = {query, tokens, marks, .has_collation = has_collation};
     query__choose_guards(&rewriter);
     for (size_t at = 1; at < count; at++) {
         if (query__precedes_expression(&tokens[at - 1])) {
@@ -189,13 +184,16 @@ bool query__rewrite(const struct query *query, const char *sql, struct buf *out)
             convert_number(&rewriter, &tokens[at]);
             convert_quoted(&rewriter, &tokens[at]);
             query__guard_keys(&rewriter, &tokens[at]);
+            query__mark_join(&rewriter, &tokens[at]);
         }
         convert_argument(&rewriter, &tokens[at]);
-        text_add(out, slice_make(sql, (size_t)(edge(&tokens[at], false) - sql)));
+        text_add(out, slice_make(sql, (size_t)(query__token_edge(&tokens[at], false) - sql)));
         if (marks[at].function != NULL) { text_addf(out, " %s(", marks[at].function); }
-        sql = edge(&tokens[at], true);
-        const char *start = edge(&tokens[at], false);
+        sql = query__token_edge(&tokens[at], true);
+        const char *start = query__token_edge(&tokens[at], false);
         text_add(out, slice_make(start, (size_t)(sql - start)));
+        if (marks[at].suffix != NULL) { text_add_string(out, marks[at].suffix); }
+        mem_free(marks[at].suffix);
         for (; marks[at].closes > 0; marks[at].closes--) {
             text_add_string(out, ")");
         }

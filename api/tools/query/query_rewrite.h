@@ -24,15 +24,17 @@ struct operand {
 // The call that begins at a token, and how many end there.
 struct marks {
     const char *function;
+    char *suffix;  // precedes the closing parentheses; for mem_free
     uint32_t closes;
     bool keeps_name;  // of a result column that ends here
 };
 
 struct rewriter {
-    const struct query *query;
+    struct query *query;
     const struct query_token *tokens;
     struct marks *marks;
     bool has_changed;
+    bool has_collation;       // a COLLATE clause, anywhere
     bool guards_comparisons;  // integer keys have no affinity
     bool guards_subqueries;   // whose result columns may meet such keys
     bool guards_rows;         // which EXCEPT or INTERSECT compares
@@ -59,6 +61,11 @@ struct slice query__quoted_text(const struct query *query, const struct query_to
 // Returns the opening parenthesis of an IN that begins here, or NULL.
 const struct query_token *query__skip_in(const struct query_token *it);
 void query__wrap(struct rewriter *self, const struct operand *operand, const char *function);
+
+// --- query_join.c
+
+// Marks an equality that begins here and joins on a field, unless a side is converted.
+void query__mark_join(struct rewriter *self, const struct query_token *start);
 
 // --- query_guard.c
 

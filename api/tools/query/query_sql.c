@@ -74,6 +74,12 @@ struct query_token *query__tokenize(const char *sql) {
     return tokens;
 }
 
+const char *query__token_edge(const struct query_token *token, bool is_end) {
+    const size_t quote = token->kind == QUERY_TOKEN_STRING || token->kind == QUERY_TOKEN_NAME;
+    const char *text = (const char *)token->text.data;
+    return is_end ? text + token->text.size + quote : text - quote;
+}
+
 bool query__token_is(const struct query_token *token, const char *text) {
     return (token->kind == QUERY_TOKEN_WORD || token->kind == QUERY_TOKEN_SIGN) &&
            text_is_named(token->text, text);

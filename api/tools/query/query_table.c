@@ -131,6 +131,7 @@ void query__table_destroy(struct query_table *self) {
         mem_free(self->columns[i].name);
     }
     for (size_t i = 0; i < self->plan_count; i++) {
+        query__hash_clear(&self->plans[i]->hash, self->query);
         sqlite3_free(self->plans[i]);
     }
     lc_indexes_free(&self->definitions);

@@ -32,6 +32,9 @@ UNIQUE = ["u", "w"]
 SCALARS = ["key", "s", '"o.s"', "u", "i", "w", "n", "b"]
 ODD = ["NULL", "7", "7.0", "7.5", "-0.5", "'7'", "'07'", "' 7'", "'abc'", "x'37'", "1e300", "-1e300", "9007199254740993", "9223372036854775808",
        "CAST(7 AS INTEGER)", "CAST('07' AS TEXT)", "3 + 4", "lower('A')", "true"]
+# Joins on a field without its index, against each affinity and the time collation.
+FIELD_LINKS = [("«y.doc->>'t'¦y.t»", "x.t"),
+               *((f"y.doc->>'{field}'", other) for field in "swn" for other in ("x.key", "x.s", "x.w", "x.n", "x.doc->>'s'", "x.doc->>'n'"))]
 
 
 def key_text(key):
@@ -122,6 +125,8 @@ class Generator:
         return text, [column for column in index[count:] if column not in ("tags", "ids")]
 
     def link(self):
+        if self.dice.random() < 0.3:
+            return " = ".join(self.dice.sample(self.choice(FIELD_LINKS), 2))
         if self.dice.random() < 0.15:
             return self.choice(["y.t = x.t", "y.i = x.i AND y.t > x.t", "has(y.tags, x.s)", "y.key = x.doc->>'extra'", "y.s = x.s AND y.i = x.i"])
         column = self.choice(["key", "key", "s", "i", "w", "n", "u"])
@@ -182,8 +187,8 @@ class DifferentialTest(QueryCase):
         size = self.load(generator, reference, "x", KEYS)
         self.load(generator, reference, "y", y_keys)
         narrowed = 0
-        for _ in range(count):
-            text, is_ordered = generator.statement()
+        whole_joins = [(f"SELECT x.doc->>'id', y.doc->>'id' FROM x LEFT JOIN y ON {' = '.join(sides)}", False) for sides in FIELD_LINKS]
+        for text, is_ordered in whole_joins + [generator.statement() for _ in range(count)]:
             ours, theirs = (re.sub("«(.*?)¦(.*?)»", side, text) for side in (r"\1", r"\2"))
             with self.subTest(seed=seed, sql=ours.replace("x" * 1600, "x…")):
                 result = self.query(ours)

@@ -39,6 +39,7 @@ static struct {
     uint64_t numbers;
     uint32_t keys_max;  // a larger get fails
     uint64_t clock;
+    uint64_t pairs;  // calls of pair()
     struct buf log;
     char *printed;
     struct query_report report;
@@ -294,6 +295,82 @@ TEST(test_joins_read_ahead) {
     assert_string_equal(run("SELECT count(*) FROM n a JOIN n b ON a.key + 0 = b.doc->>'next'"),
                         "199\n");
     assert_in_range(fixture.report.round_trips, 1, 6);
+}
+
+static void count_pair(sqlite3_context *context, int count, sqlite3_value **arguments) {
+    (void)count, (void)arguments;
+    fixture.pairs++;
+    sqlite3_result_int(context, 1);
+}
+
+static int add_pair_function(sqlite3 *db, char **out_error, const sqlite3_api_routines *api) {
+    (void)out_error, (void)api;
+    return sqlite3_create_function(db, "pair", 2, SQLITE_UTF8, NULL, count_pair, NULL, NULL);
+}
+
+// Checks a join in which pair(a.key, b.key) comes first, and returns how many pairs it has tried.
+static uint64_t pairs_of(const char *sql, const char *expected) {
+    fixture.pairs = 0;
+    assert_int_equal(sqlite3_auto_extension((void (*)(void))add_pair_function), SQLITE_OK);
+    assert_string_equal(run(sql), expected);
+    sqlite3_reset_auto_extension();
+    return fixture.pairs;
+}
+
+// Regression: these tried every pair of documents.
+TEST(test_joins_on_fields_without_an_index_are_hashed) {
+    static const char *const cases[][2] = {
+        {"SELECT count(*) FROM n a JOIN n b ON pair(a.key, b.key) AND "
+         "b.doc->>'next' = a.doc->>'next'",
+         "2000\n"},
+        {"SELECT count(b.doc) FROM n a LEFT JOIN n b ON pair(a.key, b.key) AND "
+         "a.key = b.doc->>'next'",
+         "1999\n"},
+        {"SELECT count(*) FROM n a CROSS JOIN n b WHERE pair(a.key, b.key) AND "
+         "a.key BETWEEN 0 AND 99 AND (b.doc->>'$.next' == a.key)",
+         "99\n"},
+        {"SELECT sum((SELECT max(key) FROM n WHERE pair(a.key, key) AND "
+         "doc->>'next' = a.key)) FROM n a",
+         "1997001\n"},
+        {"SELECT count(*) FROM n a CROSS JOIN n b ON pair(a.key, b.key) AND b.doc->>'no' = a.key",
+         "0\n"},
+        // The column's affinity turns the field into text.
+        {"WITH a AS MATERIALIZED (SELECT CAST(key AS TEXT) AS key FROM n) SELECT count(*) "
+         "FROM a CROSS JOIN n b ON pair(a.key, b.key) AND b.doc->>'next' = a.key",
+         "1999\n"},
+    };
+    fixture.numbers = 2000;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_in_range(pairs_of(cases[i][0], cases[i][1]), 1, 2 * fixture.numbers);
+    }
+    assert_string_equal(run("EXPLAIN SELECT 1 FROM n a LEFT JOIN n b ON b.doc->>'next' = a.key"),
+                        "SCAN a\nSCAN b HASHED BY doc->>'next' LEFT-JOIN\n");
+}
+
+TEST(test_only_an_equality_that_must_hold_is_hashed) {
+    static const char *const cases[][2] = {
+        {"NOT (b.doc->>'next' = a.key)", "3541\n"},
+        {"b.doc->>'next' = a.key OR a.key + b.key < 2", "61\n"},
+        {"b.doc->>'next' = a.key IS FALSE", "3541\n"},
+        {"0 BETWEEN 0 AND b.doc->>'next' = a.key", "60\n"},
+        {"1 IS NOT b.doc->>'next' = a.key", "60\n"},
+    };
+    fixture.numbers = 60;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        char sql[256];
+        (void)snprintf(sql, sizeof(sql), "SELECT count(*) FROM n a CROSS JOIN n b WHERE %s",
+                       cases[i][0]);
+        assert_string_equal(run(sql), cases[i][1]);
+    }
+}
+
+TEST(test_a_join_that_does_not_fit_in_memory_reads_again) {
+    fixture.numbers = 30000;
+    fixture.options.memory_max = 4 << 20;
+    assert_int_equal(pairs_of("SELECT sum(b.key) FROM n a CROSS JOIN n b ON pair(a.key, b.key) AND "
+                              "b.doc->>'next' = a.key WHERE a.key < 4",
+                              "3\n"),
+                     4 * fixture.numbers);
 }
 
 TEST(test_all_collections_use_the_latest_snapshot) {
