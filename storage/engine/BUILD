@@ -49,6 +49,25 @@ lightcone_cc_library(
     ],
 )
 
+# RocksDB 11 needs C++20. UBSan's checks of C++ need a runtime that a C program does not link.
+cc_library(
+    name = "rocksdb_env",
+    srcs = ["rocksdb_env.cc"],
+    hdrs = ["rocksdb_env.h"],
+    copts = [
+        "-std=c++20",
+        "-Wall",
+        "-Wextra",
+        "-fno-sanitize=undefined",
+    ],
+    linkopts = ["-lstdc++"],
+    linkstatic = True,
+    deps = [
+        "//deploy/bazel/sys:rocksdb",
+        "//storage/cipher",
+    ],
+)
+
 lightcone_cc_library(
     name = "rocksdb_engine",
     srcs = glob(["rocksdb_*.c"]) + [
@@ -63,10 +82,12 @@ lightcone_cc_library(
     deps = [
         ":ballast",
         ":engine",
+        ":rocksdb_env",
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/loop",
         "//deploy/bazel/sys:rocksdb",
+        "//storage/cipher",
     ],
 )
 

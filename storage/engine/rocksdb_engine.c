@@ -343,7 +343,7 @@ void rocksdb_engine__free(struct rocksdb_engine *self) {
     if (self->db != NULL) {
         rocksdb_cancel_all_background_work(self->db, 1);  // filters have cursors on the store
         rocksdb_close(self->db);
-        if (rocksdb_engine__make_portable(self->path) == STATUS_IO) {
+        if (rocksdb_engine__make_portable(self->path, self->cipher) == STATUS_IO) {
             LOG_WARN("store.not_portable", LOG_STR("store", self->path),
                      LOG_STR("what_to_do",
                              "before a downgrade, free disk space, then start and stop the node"));
@@ -360,6 +360,7 @@ void rocksdb_engine__free(struct rocksdb_engine *self) {
     if (self->sync_options != NULL) { rocksdb_writeoptions_destroy(self->sync_options); }
     if (self->options != NULL) { rocksdb_options_destroy(self->options); }
     if (self->cache != NULL) { rocksdb_cache_destroy(self->cache); }
+    rocksdb_env__destroy(self->env);
     mem_free(self->path);
     mem_free(self);
 }

@@ -11,6 +11,8 @@
 #include "storage/engine/ballast.h"
 #include "storage/engine/engine.h"
 
+struct cipher;
+
 enum rocksdb_engine_use {
     ROCKSDB_ENGINE_LOG,   // WAL on, every group synced, sequential keys, short-lived entries
     ROCKSDB_ENGINE_DATA,  // WAL off, prefix bloom on the user key; a sync write is a write + flush
@@ -28,6 +30,9 @@ struct rocksdb_engine_options {
     // Optional, and borrowed until the store is closed. On a full disk, flushes then use its space
     // and wait for more, instead of failing.
     struct ballast *ballast;
+    // Optional for `data`, and borrowed likewise: encrypts its files. A store with another cipher,
+    // or with none, looks corrupt, so the caller must have verified it.
+    const struct cipher *cipher;
     // Optional. Called on the thread that finds corruption, which may stop the process next.
     void (*on_corruption)(void *ctx);
     void *ctx;

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "storage/engine/rocksdb_engine.h"
+#include "storage/engine/rocksdb_env.h"
 #include "storage/engine/rocksdb_space.h"
 
 #include <rocksdb/c.h>
@@ -38,6 +39,8 @@ struct rocksdb_engine {
     rocksdb_t *db;
     rocksdb_options_t *options;
     rocksdb_cache_t *cache;
+    const struct cipher *cipher;  // NULL = the store is not encrypted
+    struct rocksdb_env *env;      // likewise
     rocksdb_readoptions_t *get_options;
     rocksdb_readoptions_t *cached_options;
     rocksdb_writeoptions_t *write_options;  // never synced
@@ -95,11 +98,14 @@ enum status rocksdb_engine__read_status(struct rocksdb_engine *self, char *errpt
 bool rocksdb_engine__is_miss(const char *error);
 
 // Refuses WALs and a MANIFEST that are damaged before their end (rocksdb_wal.c). The directory
-// holds a store that is not open.
-NODISCARD enum status rocksdb_engine__check_logs(const char *dir, struct err *err);
+// holds a store that is not open. If it is encrypted, also removes what a crash has left unwritten.
+NODISCARD enum status rocksdb_engine__check_logs(const char *dir, const struct cipher *cipher,
+                                                 struct err *err);
+// Returns whether CURRENT, read with that cipher, names a MANIFEST that exists.
+bool rocksdb_engine__has_manifest(const char *dir, const struct cipher *cipher);
 // Rewrites what RocksDB 7.8 would reject in the MANIFEST of a closed store. Returns
 // STATUS_NOT_FOUND if there is nothing, or STATUS_IO, which leaves the old file.
-enum status rocksdb_engine__make_portable(const char *dir);
+enum status rocksdb_engine__make_portable(const char *dir, const struct cipher *cipher);
 
 // Fills base.ops. The rest is set by rocksdb_open.c.
 void rocksdb_engine__install(struct rocksdb_engine *self);

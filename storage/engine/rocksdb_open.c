@@ -283,6 +283,7 @@ static enum status make_options(struct rocksdb_engine *self, struct err *err) {
     rocksdb_options_destroy(plain);
     const enum status st = rocksdb_engine__status(error, err, "options");
     if (st != STATUS_OK) { return st; }
+    if (self->cipher != NULL) { self->env = rocksdb_env__install(self->options, self->cipher); }
     set_common_options(self, self->options);
     if (self->use == ROCKSDB_ENGINE_DATA) {
         set_data_options(self->options, self->path);
@@ -364,7 +365,9 @@ static enum status check_directory(const struct rocksdb_engine_options *options,
     enum directory_kind kind = DIRECTORY_MISSING;
     const enum status st = look_at_directory(options->path, &kind, err);
     if (st != STATUS_OK) { return st; }
-    if (kind == DIRECTORY_STORE) { return rocksdb_engine__check_logs(options->path, err); }
+    if (kind == DIRECTORY_STORE) {
+        return rocksdb_engine__check_logs(options->path, options->cipher, err);
+    }
     if (kind == DIRECTORY_FOREIGN) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "%s has files but no CURRENT: it is not a store, or the file was lost; "
@@ -455,8 +458,9 @@ static enum status open_db(struct rocksdb_engine *self, bool create_if_missing, 
     rocksdb_options_set_create_if_missing(self->options, create_if_missing);
     enum status st = try_open(self, err);
     // A newer RocksDB may have crashed here.
-    const enum status rewrite =
-        st == STATUS_CORRUPT ? rocksdb_engine__make_portable(self->path) : STATUS_NOT_FOUND;
+    const enum status rewrite = st == STATUS_CORRUPT
+                                    ? rocksdb_engine__make_portable(self->path, self->cipher)
+                                    : STATUS_NOT_FOUND;
     if (rewrite == STATUS_OK) { st = try_open(self, err); }
     if (rewrite == STATUS_IO) {
         return err_set(err, STATUS_IO,
@@ -477,12 +481,14 @@ enum status rocksdb_engine_open(const struct rocksdb_engine_options *options,
     ASSERT(options->use < ROCKSDB_ENGINE_USE_COUNT);
     ASSERT(options->path != NULL);
     ASSERT(out_engine != NULL);
+    ASSERT_IF(options->cipher != NULL, options->use == ROCKSDB_ENGINE_DATA);
     enum status st = check_directory(options, err);
     if (st != STATUS_OK) { return st; }
     struct rocksdb_engine *self = mem_alloc(sizeof(*self));
     rocksdb_engine__install(self);
     atomic_init(&self->flushes, 0);
     self->use = options->use;
+    self->cipher = options->cipher;
     self->on_corruption = options->on_corruption;
     self->ctx = options->ctx;
     self->path = mem_strdup(options->path);
@@ -499,6 +505,12 @@ enum status rocksdb_engine_open(const struct rocksdb_engine_options *options,
     add_threads(options);
     st = open_db(self, options->create_if_missing, err);
     if (st != STATUS_OK) { goto out; }
+    // rocksdb_env.cc relies on the layout of a handle. No record has been written yet.
+    if (self->cipher != NULL && !rocksdb_engine__has_manifest(self->path, self->cipher)) {
+        st = err_set(err, STATUS_IO, "%s: cannot verify that RocksDB encrypts its files",
+                     self->path);
+        goto out;
+    }
     st = ensure_format(self, err);
     if (st != STATUS_OK) { goto out; }
     self->io.waits = options->ballast != NULL && self->use == ROCKSDB_ENGINE_DATA;

@@ -18,6 +18,9 @@
 // LIMIT: what was torn is not told from damage when a whole record is found behind it: sectors of a
 // large write that reached the disk out of order, or bytes within the torn write's own payload that
 // look like a record. The store is refused then, and the node is rebuilt from its peers.
+//
+// In an encrypted store, offsets start after the file's header, and unwritten sectors do not read
+// as zeros. RocksDB would reject them, so they are removed first.
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/codec/codec.h"
@@ -28,7 +31,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/sendfile.h>
 #include <unistd.h>
 
 enum {
@@ -44,10 +46,33 @@ enum {
 struct walk {
     const char *path;
     int fd;
-    uint64_t offset;  // of the block
-    size_t size;      // bytes in it; less than BLOCK_SIZE in the last one only
+    struct cipher_stream *stream;  // NULL = the file is not encrypted
+    uint64_t start;                // of the first block in the file
+    uint64_t offset;               // of the block
+    size_t size;                   // bytes in it; less than BLOCK_SIZE in the last one only
     uint8_t block[BLOCK_SIZE];
 };
+
+// Call walk_close even after a failure.
+static enum status walk_open(struct walk *self, const char *path, const struct cipher *cipher,
+                             struct err *err) {
+    uint8_t header[CIPHER_HEADER_SIZE];
+    self->path = path;
+    self->stream = NULL;
+    self->start = cipher != NULL ? sizeof(header) : 0;
+    self->fd = open(path, O_RDONLY | O_CLOEXEC);
+    const ssize_t size = self->fd >= 0 ? pread(self->fd, header, self->start, 0) : -1;
+    if (size < 0) { return err_set(err, STATUS_IO, "%s: %s", path, strerror(errno)); }
+    if (cipher == NULL) { return STATUS_OK; }
+    self->stream = cipher_stream_create(cipher, header, (size_t)size);
+    if (self->stream != NULL) { return STATUS_OK; }
+    return err_set(err, STATUS_CORRUPT, "%s: bad encryption header", path);
+}
+
+static void walk_close(struct walk *self) {
+    cipher_stream_destroy(self->stream);
+    if (self->fd >= 0) { (void)close(self->fd); }
+}
 
 #define CHECKSUM_MASK 0xa282ead8u
 
@@ -94,11 +119,14 @@ static enum status read_block(struct walk *self, uint64_t offset, struct err *er
     self->size = 0;
     while (self->size < BLOCK_SIZE) {
         const ssize_t n = pread(self->fd, self->block + self->size, BLOCK_SIZE - self->size,
-                                (off_t)(offset + self->size));
+                                (off_t)(self->start + offset + self->size));
         if (n < 0 && errno == EINTR) { continue; }
         if (n < 0) { return err_set(err, STATUS_IO, "%s: %s", self->path, strerror(errno)); }
         if (n == 0) { break; }
         self->size += (size_t)n;
+    }
+    if (self->stream != NULL) {
+        cipher_stream_apply(self->stream, self->start + offset, self->block, self->size);
     }
     return STATUS_OK;
 }
@@ -114,6 +142,18 @@ static enum status any_block_follows(struct walk *self, bool *out, struct err *e
     return STATUS_OK;
 }
 
+// Truncates an encrypted file at its torn end, if the record's header there was never written.
+static enum status cut_unwritten(const struct walk *self, uint64_t place, struct err *err) {
+    static const uint8_t zeros[HEADER_SIZE];
+    uint8_t stored[HEADER_SIZE];
+    const off_t end = (off_t)(self->start + place);
+    if (pread(self->fd, stored, HEADER_SIZE, end) == HEADER_SIZE &&
+        (memcmp(stored, zeros, HEADER_SIZE) != 0 || truncate(self->path, end) == 0)) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_IO, "%s: %s", self->path, strerror(errno));
+}
+
 // The walk cannot go on at that place.
 static enum status judge(struct walk *self, size_t at, struct err *err) {
     const uint64_t place = self->offset + at;
@@ -125,7 +165,7 @@ static enum status judge(struct walk *self, size_t at, struct err *err) {
         const enum status st = any_block_follows(self, &damaged, err);
         if (st != STATUS_OK) { return st; }
     }
-    if (!damaged) { return STATUS_OK; }
+    if (!damaged) { return self->stream != NULL ? cut_unwritten(self, place, err) : STATUS_OK; }
     return err_set(err, STATUS_CORRUPT,
                    "%s: corrupt at byte %llu, followed by data that was synced later", self->path,
                    (unsigned long long)place);
@@ -145,27 +185,26 @@ static enum status walk_file(struct walk *self, struct err *err) {
     }
 }
 
-static enum status check_file(const char *path, struct err *err) {
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) { return err_set(err, STATUS_IO, "%s: %s", path, strerror(errno)); }
+static enum status check_file(const char *path, const struct cipher *cipher, struct err *err) {
     struct walk *walk = mem_alloc(sizeof(*walk));
-    walk->path = path;
-    walk->fd = fd;
-    const enum status st = walk_file(walk, err);
+    enum status st = walk_open(walk, path, cipher, err);
+    if (st == STATUS_OK) { st = walk_file(walk, err); }
+    walk_close(walk);
     mem_free(walk);
-    (void)close(fd);
     return st;
 }
 
 // The MANIFEST that CURRENT names. What is wrong with CURRENT itself RocksDB tells.
-static bool find_manifest(const char *dir, char path[PATH_SIZE]) {
+static bool find_manifest(const char *dir, const struct cipher *cipher, char path[PATH_SIZE]) {
     char name[CURRENT_SIZE_MAX] = "";
     (void)snprintf(path, PATH_SIZE, "%s/CURRENT", dir);
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) { return false; }
-    const ssize_t n = read(fd, name, sizeof(name) - 1);
-    (void)close(fd);
-    name[n > 0 ? (size_t)n : 0] = '\0';
+    struct walk *walk = mem_alloc(sizeof(*walk));
+    if (walk_open(walk, path, cipher, NULL) == STATUS_OK &&
+        read_block(walk, 0, NULL) == STATUS_OK) {
+        memcpy(name, walk->block, sizeof(name) - 1);
+    }
+    walk_close(walk);
+    mem_free(walk);
     name[strcspn(name, "\n")] = '\0';
     if (strncmp(name, "MANIFEST-", 9) != 0 || strchr(name, '/') != NULL) { return false; }
     (void)snprintf(path, PATH_SIZE, "%s/%s", dir, name);
@@ -177,9 +216,22 @@ static bool is_wal(const char *name) {
     return digits > 0 && strcmp(name + digits, ".log") == 0;
 }
 
-enum status rocksdb_engine__check_logs(const char *dir, struct err *err) {
+// Only `data` is encrypted, and its WALs are empty. RocksDB does not sync their headers.
+static enum status remove_wal(const char *path, struct err *err) {
+    return unlink(path) == 0 ? STATUS_OK : err_set(err, STATUS_IO, "%s: %s", path, strerror(errno));
+}
+
+bool rocksdb_engine__has_manifest(const char *dir, const struct cipher *cipher) {
     char path[PATH_SIZE];
-    enum status st = find_manifest(dir, path) ? check_file(path, err) : STATUS_OK;
+    return find_manifest(dir, cipher, path);
+}
+
+enum status rocksdb_engine__check_logs(const char *dir, const struct cipher *cipher,
+                                       struct err *err) {
+    char path[PATH_SIZE];
+    const bool has_manifest = find_manifest(dir, cipher, path);
+    if (!has_manifest && cipher != NULL) { return STATUS_OK; }  // for RocksDB to reject, unchanged
+    enum status st = has_manifest ? check_file(path, cipher, err) : STATUS_OK;
     if (st != STATUS_OK) { return st; }
     DIR *d = opendir(dir);
     if (d == NULL) { return err_set(err, STATUS_IO, "%s: %s", dir, strerror(errno)); }
@@ -187,7 +239,7 @@ enum status rocksdb_engine__check_logs(const char *dir, struct err *err) {
     for (const struct dirent *e = readdir(d); e != NULL && st == STATUS_OK; e = readdir(d)) {
         if (!is_wal(e->d_name)) { continue; }
         (void)snprintf(path, sizeof(path), "%s/%s", dir, e->d_name);
-        st = check_file(path, err);
+        st = cipher != NULL ? remove_wal(path, err) : check_file(path, NULL, err);
         errno = 0;
     }
     if (st == STATUS_OK && errno != 0) {
@@ -218,17 +270,30 @@ struct edits {
     size_t at;
     size_t end;
     bool ended;
-    char copy_path[PATH_SIZE];
-    int copy;
+    int copy;                           // receives each block once; -1 = none
+    struct cipher_stream *copy_stream;  // has a new salt, because the copy's bytes differ
     bool needs_change;
     bool failed;
 };
+
+static void next_block(struct edits *self) {
+    struct walk *walk = &self->walk;
+    const uint64_t at = walk->start + walk->offset;
+    if (self->copy_stream != NULL) {
+        cipher_stream_apply(self->copy_stream, at, walk->block, walk->size);
+    }
+    if (self->copy >= 0) {
+        self->failed |=
+            pwrite(self->copy, walk->block, walk->size, (off_t)at) != (ssize_t)walk->size;
+    }
+    self->failed |= read_block(walk, walk->offset + BLOCK_SIZE, NULL) != STATUS_OK;
+}
 
 static uint8_t next_byte(struct edits *self) {
     struct walk *walk = &self->walk;
     while (!self->ended && self->at == self->end) {
         if (BLOCK_SIZE - self->end < HEADER_SIZE) {
-            self->failed |= read_block(walk, walk->offset + BLOCK_SIZE, NULL) != STATUS_OK;
+            next_block(self);
             self->end = 0;
         }
         self->record = self->end;
@@ -249,25 +314,15 @@ static uint64_t next_varint(struct edits *self) {
     return value;
 }
 
-// Replaces the byte that was just read, in a copy of the file.
+// Replaces the byte that was just read.
 static void replace_type(struct edits *self) {
     struct walk *walk = &self->walk;
-    if (!self->needs_change) {
-        self->needs_change = true;
-        self->copy = open(self->copy_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-        ssize_t sent = 1;
-        while (sent > 0) {
-            sent = sendfile(self->copy, walk->fd, NULL, INT32_MAX);
-        }
-        self->failed |= sent < 0;
-    }
+    self->needs_change = true;
     uint8_t *header = walk->block + self->record;
     walk->block[self->at - 1] = KEY_TYPE_RANGE_DELETION;
     const uint32_t crc =
         crc32c_extend(0, slice_make(header + TYPE_OFFSET, 1 + stored_length(header)));
     codec_store_u32(header, (crc >> 15 | crc << 17) + CHECKSUM_MASK);
-    self->failed |=
-        pwrite(self->copy, walk->block, walk->size, (off_t)walk->offset) != (ssize_t)walk->size;
 }
 
 static void pass_string(struct edits *self, bool is_key) {
@@ -288,6 +343,8 @@ static const char *layout_of(uint64_t tag) {
 }
 
 static void pass_fields(struct edits *self) {
+    self->at = self->end = 0;
+    self->ended = self->failed = read_block(&self->walk, 0, NULL) != STATUS_OK;
     for (const char *layout = NULL; (layout = layout_of(next_varint(self))) != NULL;) {
         for (; *layout != '\0'; layout++) {
             if (*layout == 'n') { (void)next_varint(self); }
@@ -299,23 +356,44 @@ static void pass_fields(struct edits *self) {
     }
 }
 
-enum status rocksdb_engine__make_portable(const char *dir) {
+static bool write_copy(struct edits *self, const struct cipher *cipher) {
+    if (cipher != NULL) {
+        uint8_t header[CIPHER_HEADER_SIZE];
+        cipher_header_generate(header);
+        self->copy_stream = cipher_stream_create(cipher, header, sizeof(header));
+        if (pwrite(self->copy, header, sizeof(header), 0) != sizeof(header)) { return false; }
+    }
+    pass_fields(self);
+    while (!self->failed && self->walk.size > 0) {
+        next_block(self);
+    }
+    return !self->failed && fsync(self->copy) == 0;
+}
+
+static enum status replace_manifest(struct edits *self, const char *dir,
+                                    const struct cipher *cipher) {
     char path[PATH_SIZE];
-    const int fd = find_manifest(dir, path) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    if (fd < 0) { return STATUS_NOT_FOUND; }
-    struct edits *self = mem_alloc(sizeof(*self));
-    self->walk.path = path;
-    self->walk.fd = fd;
-    self->copy = -1;
     // RocksDB deletes a file of this name if a crash leaves it behind.
-    (void)snprintf(self->copy_path, PATH_SIZE, "%s/000000.dbtmp", dir);
-    if (read_block(&self->walk, 0, NULL) == STATUS_OK) { pass_fields(self); }
-    const bool changed = self->copy >= 0 && !self->failed && fsync(self->copy) == 0 &&
-                         rename(self->copy_path, path) == 0;
-    if (self->copy >= 0) { (void)close(self->copy); }
-    if (self->copy >= 0 && !changed) { (void)unlink(self->copy_path); }
-    const enum status st = changed ? STATUS_OK : self->needs_change ? STATUS_IO : STATUS_NOT_FOUND;
-    (void)close(fd);
+    (void)snprintf(path, sizeof(path), "%s/000000.dbtmp", dir);
+    self->copy = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    if (self->copy < 0) { return STATUS_IO; }
+    const bool changed = write_copy(self, cipher) && rename(path, self->walk.path) == 0;
+    cipher_stream_destroy(self->copy_stream);
+    (void)close(self->copy);
+    if (!changed) { (void)unlink(path); }
+    return changed ? STATUS_OK : STATUS_IO;
+}
+
+// The first pass only looks, and the second writes the copy.
+enum status rocksdb_engine__make_portable(const char *dir, const struct cipher *cipher) {
+    char path[PATH_SIZE];
+    if (!find_manifest(dir, cipher, path)) { return STATUS_NOT_FOUND; }
+    struct edits *self = mem_alloc(sizeof(*self));
+    self->copy = -1;
+    if (walk_open(&self->walk, path, cipher, NULL) == STATUS_OK) { pass_fields(self); }
+    const enum status st =
+        self->needs_change ? replace_manifest(self, dir, cipher) : STATUS_NOT_FOUND;
+    walk_close(&self->walk);
     mem_free(self);
     return st;
 }

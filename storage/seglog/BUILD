@@ -15,6 +15,7 @@ lightcone_cc_library(
     deps = [
         "//dataplane/base",
         "//dataplane/codec",
+        "//storage/cipher",
         "//storage/engine",
     ],
 )

@@ -52,6 +52,7 @@ struct seglog_dir {
 
 enum { SEGLOG_SEGMENT_SIZE = 16 << 20 };  // of a node's log
 
+struct cipher;
 struct seglog;
 
 struct seglog_options {
@@ -60,6 +61,9 @@ struct seglog_options {
     uint32_t segment_size;
     uint64_t index_size;  // bytes of index at which engine_memtable_percent is 100; not 0
     uint64_t random;      // seeds the salts
+    // Optional, and borrowed: encrypts all groups. The caller must have verified that it is the one
+    // with which the log was created, because checksums cover only the ciphertext.
+    const struct cipher *cipher;
 };
 
 // Returns whether the directory holds a segment log rather than a RocksDB store or nothing.
@@ -70,7 +74,8 @@ bool seglog_is_own_file(const char *name);
 // empty log if that is NULL. The directory must hold no log: its segments are deleted, and the last
 // step replaces SEGLOG_MANIFEST.
 NODISCARD enum status seglog_create(const struct seglog_options *options, struct engine *source);
-// STATUS_CORRUPT and STATUS_NOT_SUPPORTED leave the files unchanged. err names the file.
+// STATUS_CORRUPT and STATUS_NOT_SUPPORTED leave the files unchanged. So does
+// STATUS_FAILED_PRECONDITION: a cipher for a plain log, or the reverse. err names the file.
 NODISCARD enum status seglog_open(const struct seglog_options *options, struct seglog **out_log,
                                   struct err *err);
 

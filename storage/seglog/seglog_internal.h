@@ -196,6 +196,11 @@ uint8_t *seglog__scratch(struct buf *buf, size_t size);
 bool seglog__stamp_decode(const uint8_t *sector, uint32_t position, struct seglog_stamp *out);
 void seglog__stamp_encode(uint8_t *sector, uint32_t position, struct seglog_stamp stamp);
 void seglog__fill(uint8_t *sectors, uint32_t position, uint32_t count);
+// Encrypt or decrypt the payloads of a group's sectors in place, if the log has a cipher.
+void seglog__encrypt(const struct seglog *self, const struct seglog_segment *segment,
+                     uint32_t position, uint32_t count, uint8_t *sectors);
+void seglog__decrypt(const struct seglog *self, const struct seglog_segment *segment,
+                     uint32_t position, uint32_t count, uint8_t *sectors);
 // Reads from a file, and retries after an I/O error.
 NODISCARD enum status seglog__read_file(struct seglog_dir *dir, int file, uint64_t offset,
                                         size_t size, uint8_t *out);

@@ -17,6 +17,12 @@
 
 enum { MAGIC_SIZE = sizeof(MAGIC) - 1, VERSION = 1, ITEM_SIZE = 20, FILE_SIZE_MAX = 64 << 20 };
 
+enum { KIND_PLAIN = 0, KIND_ENCRYPTED = 1 };
+
+static uint8_t kind_of(const struct seglog *self) {
+    return self->options.cipher != NULL ? KIND_ENCRYPTED : KIND_PLAIN;
+}
+
 const char *seglog__name(uint32_t id, char out[SEGLOG_NAME_SIZE]) {
     (void)snprintf(out, SEGLOG_NAME_SIZE, "%06" PRIu32 ".seg", id);
     return out;
@@ -44,7 +50,7 @@ static enum status encode(const struct seglog *self, uint32_t skip, struct buf *
     }
     enum status st = w.status;
     if (st == STATUS_OK) { st = buf_append(out, SLICE_LITERAL(MAGIC)); }
-    if (st == STATUS_OK) { st = codec_seal(out, VERSION, 0, buf_slice(&payload)); }
+    if (st == STATUS_OK) { st = codec_seal(out, VERSION, kind_of(self), buf_slice(&payload)); }
     buf_deinit(&payload);
     return st;
 }
@@ -111,6 +117,7 @@ enum status seglog__manifest_read(struct seglog *self, struct seglog_segment **o
     st = codec_open(slice_make(self->sectors.data + MAGIC_SIZE, self->sectors.size - MAGIC_SIZE),
                     VERSION, &version, &kind, &payload);
     if (st != STATUS_OK) { return st; }
+    if (kind != kind_of(self)) { return STATUS_FAILED_PRECONDITION; }
     struct codec_reader r;
     codec_reader_init(&r, payload);
     self->first_sequence = codec_get_u32(&r);

@@ -266,6 +266,10 @@ static enum status load_segments(struct recovery *self) {
     if (st == STATUS_NOT_FOUND) {
         return err_set(self->err, STATUS_CORRUPT, SEGLOG_MANIFEST " is missing");
     }
+    if (st == STATUS_FAILED_PRECONDITION) {
+        return err_set(self->err, st, "expected %s log; is it another node's?",
+                       self->log->options.cipher != NULL ? "an encrypted" : "an unencrypted");
+    }
     if (st != STATUS_OK) { return err_set(self->err, st, SEGLOG_MANIFEST ": %s", status_text(st)); }
     for (uint32_t i = 0; st == STATUS_OK && i < count; i++) {
         st = load_segment(self, &segments[i]);
@@ -294,11 +298,14 @@ static enum status check_unlisted(void *ctx, const char *name) {
     if (!is_unlisted(self->log, seglog__id(name))) { return STATUS_OK; }
     const enum status st = dir->open(dir, name, &file, &size);
     if (st != STATUS_OK) { return err_set(self->err, st, "cannot open segment %s", name); }
-    const bool is_newer =
+    const bool has_group =
         seglog__read_file(dir, file, seglog__bytes(1), sizeof(sector), sector) == STATUS_OK &&
-        seglog__stamp_decode(sector, 1, &stamp) &&
-        codec_load_u32(sector) > seglog__active_sequence(self->log);
+        seglog__stamp_decode(sector, 1, &stamp) && stamp.count > 0;
     dir->close(dir, file);
+    if (!has_group) { return STATUS_OK; }
+    const struct seglog_segment segment = {.id = seglog__id(name), .salt = stamp.salt};
+    seglog__decrypt(self->log, &segment, 1, 1, sector);
+    const bool is_newer = codec_load_u32(sector) > seglog__active_sequence(self->log);
     if (!is_newer || MUTANT(STALE_MANIFEST_TRUSTED)) { return STATUS_OK; }
     return err_set(self->err, STATUS_CORRUPT, SEGLOG_MANIFEST " is older than segment %s", name);
 }

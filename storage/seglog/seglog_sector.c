@@ -3,10 +3,12 @@
 //
 //   payload, 496 bytes | salt u32 | first u32 | count u32 | CRC32C of all that, xor position u32
 //
-// Values never occupy the place of a stamp, so they cannot imitate one.
+// Values never occupy the place of a stamp, so they cannot imitate one. Only the payloads of groups
+// are encrypted, and the checksum covers the ciphertext, so a sector is verified without the key.
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "storage/cipher/cipher.h"
 #include "storage/seglog/seglog_internal.h"
 
 #include <string.h>
@@ -42,6 +44,30 @@ void seglog__fill(uint8_t *sectors, uint32_t position, uint32_t count) {
     }
 }
 
+static struct cipher_sectors sectors_of(const struct seglog_segment *segment, uint32_t position,
+                                        uint32_t count, uint8_t *data) {
+    return (struct cipher_sectors){.data = data,
+                                   .count = count,
+                                   .sector_size = SEGLOG_SECTOR_SIZE,
+                                   .payload_size = SEGLOG_PAYLOAD_SIZE,
+                                   .file = (uint64_t)segment->id << 32 | segment->salt,
+                                   .position = position};
+}
+
+void seglog__encrypt(const struct seglog *self, const struct seglog_segment *segment,
+                     uint32_t position, uint32_t count, uint8_t *sectors) {
+    if (self->options.cipher == NULL) { return; }
+    const struct cipher_sectors run = sectors_of(segment, position, count, sectors);
+    cipher_encrypt_sectors(self->options.cipher, &run);
+}
+
+void seglog__decrypt(const struct seglog *self, const struct seglog_segment *segment,
+                     uint32_t position, uint32_t count, uint8_t *sectors) {
+    if (self->options.cipher == NULL) { return; }
+    const struct cipher_sectors run = sectors_of(segment, position, count, sectors);
+    cipher_decrypt_sectors(self->options.cipher, &run);
+}
+
 enum status seglog__read_file(struct seglog_dir *dir, int file, uint64_t offset, size_t size,
                               uint8_t *out) {
     enum status st = STATUS_IO;
@@ -60,15 +86,17 @@ enum status seglog__read(struct seglog *self, const struct seglog_segment *segme
     const enum status st = seglog__read_file(self->dir, segment->file, seglog__bytes(first),
                                              seglog__bytes(count), data);
     if (st != STATUS_OK) { return st; }
-    size_t done = 0;
     for (uint32_t i = 0; i < count; i++) {
-        const uint8_t *sector = data + seglog__bytes(i);
         struct seglog_stamp stamp;
-        const bool valid = seglog__stamp_decode(sector, first + i, &stamp) &&
+        const bool valid = seglog__stamp_decode(data + seglog__bytes(i), first + i, &stamp) &&
                            stamp.salt == segment->salt && stamp.count > 0;
         if (!valid && !MUTANT(SECTOR_UNVERIFIED)) { return STATUS_CORRUPT; }
+    }
+    seglog__decrypt(self, segment, first, count, data);
+    size_t done = 0;
+    for (uint32_t i = 0; i < count; i++) {
         const size_t n = min_u64(SEGLOG_PAYLOAD_SIZE - skip, size - done);
-        memmove(data + done, sector + skip, n);
+        memmove(data + done, data + seglog__bytes(i) + skip, n);
         done += n;
         skip = 0;
     }

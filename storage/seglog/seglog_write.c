@@ -56,6 +56,9 @@ static enum status write_group(struct seglog *self, struct slice ops, struct sli
         uint8_t *data = seglog__scratch(&self->sectors, seglog__bytes(count + padding));
         for (uint32_t i = 0; i < count; i++) {
             take_payload(parts, data + seglog__bytes(i));
+        }
+        seglog__encrypt(self, segment, at, count, data);
+        for (uint32_t i = 0; i < count; i++) {
             seglog__stamp_encode(data + seglog__bytes(i), at + i, stamp);
         }
         seglog__fill(data + seglog__bytes(count), *position, padding);

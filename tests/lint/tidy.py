@@ -65,7 +65,7 @@ THIRD_PARTY = [
     ("grpc/", ["api/rpc", "api/client", "tests/bench", "tests/unit/api"]),
     ("isa-l/", ["dataplane/base"]),
     ("jemalloc/", ["dataplane/base"]),
-    ("openssl/", ["dataplane/tls", "dataplane/transport", "api", "tests"]),
+    ("openssl/", ["dataplane/tls", "dataplane/transport", "storage/cipher", "api", "tests"]),
     ("microhttpd.h", ["api/http", "api/tools/diagnose/console", "api/etcd"]),
     ("gnutls/", ["api/etcd"]),
     ("curl/", ["api/tools/send/sink", "api/toolkit/store", "tests"]),

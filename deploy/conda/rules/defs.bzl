@@ -33,7 +33,7 @@ def _with_extension(files, *extensions):
     return [file for file in files if file.extension in extensions]
 
 def _compile(context, source, headers, copts):
-    output = context.actions.declare_file("_objs/%s/%so" % (context.label.name, source.short_path[:-1]))
+    output = context.actions.declare_file("_objs/%s/%so" % (context.label.name, source.short_path[:-len(source.extension)]))
     options = _COPTS + ["-iquote", ".", "-iquote", context.bin_dir.path] + copts + context.fragments.cpp.copts + context.attr.copts
 
     # As by --per_file_copt in .bazelrc, which Bazel hides from rules.
@@ -51,7 +51,7 @@ def _build(context):
     own = ["-D" + name for name in context.attr.defines]
     own += ["-isystem%s/%s/%s" % (root, context.label.package, name) for name in context.attr.includes for root in (".", context.bin_dir.path)]
     copts = depset(own, transitive = [dep.copts for dep in deps])
-    objects = [_compile(context, source, headers, copts.to_list()) for source in _with_extension(context.files.srcs, "c")]
+    objects = [_compile(context, source, headers, copts.to_list()) for source in _with_extension(context.files.srcs, "c", "cc")]
     return objects, _CInfo(headers = headers, copts = copts, links = depset(transitive = [dep.links for dep in deps], order = "topological"))
 
 def _links(context, files, below):

@@ -92,6 +92,7 @@ static struct seglog_options next_options(struct sim_log *self, struct seglog_di
         .segment_size = self->segment_size,
         .index_size = self->segment_size,
         .random = hash64_u64(++self->opens),
+        .cipher = self->cipher,
     };
 }
 
@@ -101,6 +102,11 @@ enum status sim_log_open(struct sim_log *self, struct seglog_dir *dir, struct se
 }
 
 void sim_log_init(struct sim_log *self, struct engine *model, uint32_t segment_size) {
+    sim_log_init_encrypted(self, model, segment_size, NULL);
+}
+
+void sim_log_init_encrypted(struct sim_log *self, struct engine *model, uint32_t segment_size,
+                            const struct cipher *cipher) {
     static const struct engine_ops OPS = {
         .batch_create = ops_batch_create,
         .write = ops_write,
@@ -114,6 +120,7 @@ void sim_log_init(struct sim_log *self, struct engine *model, uint32_t segment_s
         .model = model,
         .dir = sim_dir_create(),
         .segment_size = segment_size,
+        .cipher = cipher,
     };
     const struct seglog_options options = next_options(self, self->dir);
     enum status st = seglog_create(&options, NULL);

@@ -16,7 +16,8 @@ struct sim_log {
     struct engine *model;
     struct seglog_dir *dir;
     struct seglog *log;
-    uint32_t segment_size;  // also the index's budget
+    uint32_t segment_size;        // also the index's budget
+    const struct cipher *cipher;  // NULL = plain
     uint64_t opens;
     bool has_rotted;  // entries may have become empty
     struct err err;
@@ -24,6 +25,9 @@ struct sim_log {
 
 // Creates and opens an empty log.
 void sim_log_init(struct sim_log *self, struct engine *model, uint32_t segment_size);
+// The same with a cipher, which is borrowed.
+void sim_log_init_encrypted(struct sim_log *self, struct engine *model, uint32_t segment_size,
+                            const struct cipher *cipher);
 void sim_log_deinit(struct sim_log *self);
 // Opens `dir`, which may be a clone, as a node would.
 NODISCARD enum status sim_log_open(struct sim_log *self, struct seglog_dir *dir,

@@ -44,7 +44,7 @@ static struct seglog_dir *old_directory(void) {
 
 static struct seglog_options options_for(struct seglog_dir *dir) {
     static uint64_t random;
-    return (struct seglog_options){dir, SEGMENT_SIZE, SEGMENT_SIZE, ++random << 32};
+    return (struct seglog_options){dir, SEGMENT_SIZE, SEGMENT_SIZE, ++random << 32, NULL};
 }
 
 static enum status copy(struct seglog_dir *dir, struct engine *source) {

@@ -37,6 +37,18 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "rocksdb_encryption_test",
+    srcs = ["rocksdb_encryption_test.c"],
+    waits = True,
+    deps = [
+        ":scratch_dir",
+        "//dataplane/base",
+        "//storage/cipher",
+        "//storage/engine:rocksdb_engine",
+    ],
+)
+
+lightcone_cc_test(
     name = "rocksdb_io_test",
     srcs = ["rocksdb_io_test.c"],
     visibility = ["//tests/mutants:__pkg__"],

@@ -2,6 +2,7 @@
 // A store must stay readable by RocksDB 7.8, whichever version has written it.
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "storage/cipher/cipher.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "tests/lib/test.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
@@ -28,13 +29,41 @@ struct file {
     char path[1024];
     size_t size;
     char *data;
+    uint8_t header[CIPHER_HEADER_SIZE];  // if it is encrypted
 };
+
+static struct cipher *cipher;  // NULL = plain
+
+static int setup_encrypted(void **state) {
+    (void)state;
+    cipher = cipher_create();
+    return 0;
+}
+
+static int teardown_encrypted(void **state) {
+    (void)state;
+    cipher_destroy(cipher);
+    cipher = NULL;
+    return 0;
+}
+
+static size_t header_size(void) {
+    return cipher != NULL ? CIPHER_HEADER_SIZE : 0;
+}
+
+static void apply_cipher(const struct file *file) {
+    if (cipher == NULL) { return; }
+    struct cipher_stream *stream = cipher_stream_create(cipher, file->header, header_size());
+    cipher_stream_apply(stream, header_size(), (uint8_t *)file->data, file->size);
+    cipher_stream_destroy(stream);
+}
 
 static struct engine *open_store(const struct scratch_dir *dir) {
     const struct rocksdb_engine_options options = {.use = ROCKSDB_ENGINE_DATA,
                                                    .path = dir->path,
                                                    .create_if_missing = true,
-                                                   .manual_compaction = true};
+                                                   .manual_compaction = true,
+                                                   .cipher = cipher};
     struct engine *engine = NULL;
     struct err err = {0};
     if (rocksdb_engine_open(&options, &engine, &err) != STATUS_OK) { fail_msg("%s", err.message); }
@@ -48,9 +77,11 @@ static struct file read_newest(const struct scratch_dir *dir, const char *patter
     assert_int_equal(glob(file.path, 0, NULL, &found), 0);
     (void)snprintf(file.path, sizeof(file.path), "%s", found.gl_pathv[found.gl_pathc - 1]);
     globfree(&found);
-    file.size = scratch_file_size(file.path);
+    file.size = scratch_file_size(file.path) - header_size();
     file.data = mem_alloc(file.size + 1);
-    scratch_file_read(file.path, 0, file.data, file.size);
+    scratch_file_read(file.path, 0, file.header, header_size());
+    scratch_file_read(file.path, header_size(), file.data, file.size);
+    apply_cipher(&file);
     return file;
 }
 
@@ -115,7 +146,8 @@ static int retype(const struct scratch_dir *dir, char from, char to) {
         at += HEADER + size;
         if (BLOCK - at % BLOCK < HEADER) { at += BLOCK - at % BLOCK; }
     }
-    scratch_file_write(file.path, 0, file.data, file.size);
+    apply_cipher(&file);
+    scratch_file_write(file.path, header_size(), file.data, file.size);
     mem_free(file.data);
     return count;
 }
@@ -150,7 +182,7 @@ TEST(test_rocksdb_manifest_keeps_no_key_type_that_7_8_rejects) {
     scratch_dir_join(&dir, "000000.dbtmp", copy, sizeof(copy));
     assert_int_equal(symlink("/dev/full", copy), 0);
     const struct rocksdb_engine_options options = {
-        .use = ROCKSDB_ENGINE_DATA, .path = dir.path, .manual_compaction = true};
+        .use = ROCKSDB_ENGINE_DATA, .path = dir.path, .manual_compaction = true, .cipher = cipher};
     const enum status st = rocksdb_engine_open(&options, &engine, NULL);
     assert_true(st == STATUS_OK || st == STATUS_IO);
     if (st == STATUS_OK) { engine_close(engine); }
@@ -169,3 +201,5 @@ TEST(test_rocksdb_manifest_keeps_no_key_type_that_7_8_rejects) {
     assert_true(retype(&dir, RANGE_DELETION, RANGE_DELETION) > TABLES - 4);
     scratch_dir_deinit(&dir);
 }
+TEST_AGAIN(test_rocksdb_manifest_keeps_no_key_type_that_7_8_rejects, encrypted, setup_encrypted,
+           teardown_encrypted);

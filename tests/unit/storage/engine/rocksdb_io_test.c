@@ -26,6 +26,7 @@ enum { VALUE_SIZE = 64 << 10, BALLAST_SIZE = 1 << 20, KEYS = 48 };
 
 static struct scratch_dir dir;
 static struct ballast *ballast;
+static struct cipher *cipher;  // NULL = plain
 static struct engine *engine;
 static _Atomic uint64_t quota;  // 0 = none
 static atomic_uint refusals;
@@ -76,7 +77,8 @@ static void open_store(bool manual_compaction) {
                                                    .path = dir.path,
                                                    .create_if_missing = true,
                                                    .manual_compaction = manual_compaction,
-                                                   .ballast = ballast};
+                                                   .ballast = ballast,
+                                                   .cipher = cipher};
     struct err err = {0};
     if (rocksdb_engine_open(&options, &engine, &err) != STATUS_OK) { fail_msg("%s", err.message); }
 }
@@ -94,10 +96,17 @@ static int setup(void **state) {
     return 0;
 }
 
+static int setup_encrypted(void **state) {
+    cipher = cipher_create();
+    return setup(state);
+}
+
 static int teardown(void **state) {
     (void)state;
     quota = 0;
     close_store();
+    cipher_destroy(cipher);
+    cipher = NULL;
     scratch_dir_deinit(&dir);
     return 0;
 }
@@ -307,3 +316,10 @@ TEST(test_the_manifest_has_space_for_a_disk_full_of_tables) {
     disk_size = 0;
     assert_in_range(rocksdb_options_get_max_manifest_file_size(options), 2 * list_size, 1 << 30);
 }
+
+TEST_AGAIN(test_the_ballast_covers_a_flush_and_a_restart, encrypted, setup_encrypted, teardown);
+TEST_AGAIN(test_a_flush_waits_for_space_while_writes_continue, encrypted, setup_encrypted,
+           teardown);
+TEST_AGAIN(test_garbage_is_dropped_after_a_compaction_has_failed, encrypted, setup_encrypted,
+           teardown);
+TEST_AGAIN(test_the_manifest_is_bounded_on_a_full_disk, encrypted, setup_encrypted, teardown);

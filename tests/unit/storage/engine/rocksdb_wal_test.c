@@ -116,7 +116,7 @@ static int count_batches(struct fixture *f, const char *path) {
 // The copy as it is: our walk finds the damage, or RocksDB does, or nothing is lost.
 static bool walk_refuses(struct fixture *f) {
     f->err = (struct err){0};
-    const enum status st = rocksdb_engine__check_logs(f->damaged, &f->err);
+    const enum status st = rocksdb_engine__check_logs(f->damaged, NULL, &f->err);
     if (st == STATUS_OK) { return false; }
     assert_int_equal(st, STATUS_CORRUPT);
     assert_non_null(strstr(f->err.message, f->file));
@@ -219,7 +219,7 @@ static enum status check_bytes(struct fixture *f, const uint8_t *bytes, size_t s
     assert_non_null(file);
     assert_int_equal(fwrite(bytes, 1, size, file), size);
     assert_int_equal(fclose(file), 0);
-    return rocksdb_engine__check_logs(f->damaged, &f->err);
+    return rocksdb_engine__check_logs(f->damaged, NULL, &f->err);
 }
 
 // Goal: a block that ends with its last record, which is lost: the next block tells.

@@ -3,16 +3,21 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 
 package(default_visibility = ["//tests/mutants:__pkg__"])
 
-lightcone_cc_test(
-    name = "seglog_test",
+[lightcone_cc_test(
+    name = name,
     srcs = ["seglog_test.c"],
+    copts = copts,
     deps = [
         "//dataplane/base",
+        "//storage/cipher",
         "//storage/seglog",
         "//tests/sim/disk",
         "//tests/sim/disk:sim_log",
     ],
-)
+) for name, copts in {
+    "seglog_encrypted_test": ["-DENCRYPTED"],
+    "seglog_test": [],
+}.items()]
 
 lightcone_cc_test(
     name = "seglog_posix_test",

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The segment log on a simulated directory: crashes, corruption and resource bounds.
+// seglog_encrypted_test runs the same cases with a cipher.
 #include "storage/seglog/seglog.h"
 
 #include "dataplane/base/mem.h"
+#include "storage/cipher/cipher.h"
 #include "tests/lib/test.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/disk/sim_log.h"
@@ -18,6 +20,7 @@ enum { SEGMENT_SIZE = 8192, SECTOR = SEGLOG_SECTOR_SIZE, SHARDS = 3, QUIET = 9, 
 struct fixture {
     struct sim_log sim;
     struct engine_batch *batch;
+    struct cipher *cipher;
     struct prng prng;
     uint64_t last[SHARDS + 1];
     uint64_t acknowledged;  // digest
@@ -26,8 +29,12 @@ struct fixture {
 // The first segment then has a header, an empty group, and six free sectors if it is small.
 static void init(struct fixture *f, uint32_t segment_size, uint64_t seed) {
     *f = (struct fixture){0};
-    sim_log_init(&f->sim, sim_engine_create(&(struct sim_engine_options){.deferred = true}),
-                 segment_size);
+#ifdef ENCRYPTED
+    f->cipher = cipher_create();
+#endif
+    sim_log_init_encrypted(&f->sim,
+                           sim_engine_create(&(struct sim_engine_options){.deferred = true}),
+                           segment_size, f->cipher);
     f->batch = engine_batch_create(&f->sim.engine);
     prng_init(&f->prng, seed);
     seglog_prepare(f->sim.log);
@@ -38,6 +45,7 @@ static void deinit(struct fixture *f) {
     engine_batch_destroy(f->batch);
     sim_log_deinit(&f->sim);
     engine_close(f->sim.model);
+    cipher_destroy(f->cipher);
 }
 
 static void settle(struct fixture *f) {
@@ -504,4 +512,37 @@ TEST(test_seglog_purge_replaces_every_file_and_survives_crashes) {
         assert_intact(&f);
         deinit(&f);
     }
+}
+
+// --- Encryption ---
+
+TEST(test_seglog_with_the_other_kind_of_manifest_is_refused) {
+    struct fixture f;
+    init(&f, SEGMENT_SIZE, 1);
+    struct cipher *other = f.cipher == NULL ? cipher_create() : NULL;
+    struct seglog *log = NULL;
+    f.sim.cipher = other;
+    assert_int_equal(sim_log_open(&f.sim, f.sim.dir, &log), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(sim_dir_steps(f.sim.dir), 0);
+    cipher_destroy(other);
+    deinit(&f);
+}
+
+// Equal values then give equal sectors, unless the cipher depends on their place.
+TEST(test_seglog_sectors_repeat_only_without_a_cipher) {
+    static const uint8_t zeros[4 * SECTOR];
+    struct fixture f;
+    init(&f, SEGMENT_SIZE, 1);
+    engine_put(f.batch, ENGINE_LOG, KEY(1, 1), slice_make(zeros, sizeof(zeros)));
+    commit(&f);
+    uint8_t sectors[2][SECTOR];
+    int file = -1;
+    uint64_t size = 0;
+    struct seglog_dir *dir = f.sim.dir;
+    assert_int_equal(dir->open(dir, FIRST, &file, &size), STATUS_OK);
+    assert_int_equal(dir->read(dir, file, (uint64_t)3 * SECTOR, sizeof(sectors), sectors[0]),
+                     STATUS_OK);
+    dir->close(dir, file);
+    assert_int_equal(memcmp(sectors[0], sectors[1], 16) == 0, f.cipher == NULL);
+    deinit(&f);
 }
