@@ -2,6 +2,7 @@
 // admin_cluster.c - the cluster and its nodes.
 
 #include "api/admin/admin_access.h"
+#include "api/node/node_encryption.h"
 #include "api/node/node_monitor.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/node/health/node_health.h"
@@ -188,6 +189,8 @@ static void fill_state(struct admin_call *call, Lightcone__V1__ClusterStatusResp
     const struct shard_descriptor *group =
         shard_map_by_id(catalog_shard_map(catalog), SHARD_CATALOG);
     out->catalog_version = catalog_version(catalog);
+    char key_id[NODE_KEY_ID_SIZE];
+    out->encryption_key_id = admin__text(call, node_encryption_key_id(call->admin->node, key_id));
     add_spoken(call, catalog, out);
     out->catalog_leader = group != NULL && group->term != 0 ? group->leader.v : 0;
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {

@@ -13,6 +13,7 @@
 #include "api/data/data.h"
 #include "api/diagnostics/diagnostics.h"
 #include "api/homes/homes.h"
+#include "api/node/node_encryption.h"
 #include "api/proto/services.descriptor.h"
 #include "api/rpc/setup.h"
 #include "api/stream/stream.h"
@@ -524,6 +525,10 @@ void daemon_set_slow_ms(const struct daemon *self, uint64_t ms) {
 void daemon_show_config(const struct daemon *self, const struct node_config *config) {
     diagnostics_set_config(self->diagnostics, config);
 }
+void daemon_reload_keys(const struct daemon *self, bool is_requested) {
+    node_encryption_reload(self->node, is_requested);
+}
+
 void daemon_reopen_audit(const struct daemon *self) {
     access_reopen_audit(self->access);
 }

@@ -46,5 +46,7 @@ uint64_t daemon_connections_refused(const struct daemon *self);
 void daemon_set_slow_ms(const struct daemon *self, uint64_t ms);
 // Any thread: replaces the configuration that Admin.NodeInspect reports.
 void daemon_show_config(const struct daemon *self, const struct node_config *config);
+// The owner: see node_encryption_reload.
+void daemon_reload_keys(const struct daemon *self, bool is_requested);
 // Any thread: opens audit.file anew, after it was rotated.
 void daemon_reopen_audit(const struct daemon *self);

@@ -161,6 +161,7 @@ static void options_from(const struct node_config *config, struct daemon_options
         .node =
             {
                 .data_dir = config->data_dir,
+                .key_file = or_null(config->encryption_key_file),
                 .peer_listen = config->listen_peer,
                 .peer_advertise = or_null(config->advertise_peer),
                 .join_count = config->join_count,
@@ -276,7 +277,8 @@ static void warn_if_given(const char *value, const char *option, const char *set
 // Returns NULL if the retained log is disabled.
 static struct retained_log *open_retained_log(const struct node_config *config) {
     if (config->log_retain_mb == 0) { return NULL; }
-    struct retained_log *log = retained_log_create(config->log_retain_mb << 20);
+    const bool is_encrypted = config->encryption_key_file[0] != '\0';  // and lines can quote keys
+    struct retained_log *log = retained_log_create(is_encrypted ? 0 : config->log_retain_mb << 20);
     log_set_copy(retained_log_add, log);
     stop_set_hook(retained_log_fatal, log);
     crash_set_log(log);

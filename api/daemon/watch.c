@@ -63,7 +63,10 @@ void watch_until_stopped(const struct daemon *daemon, const struct settings *set
         }
         if (number == SIGHUP) { settings_reload(settings, daemon, certificates); }
         certificates_look(certificates, false);
-        if (number == SIGHUP || round % WATCH_FILES_EVERY == 0) { look_at_files(&self); }
+        if (number == SIGHUP || round % WATCH_FILES_EVERY == 0) {
+            look_at_files(&self);
+            daemon_reload_keys(daemon, number == SIGHUP);
+        }
         log_flush(false);
     }
 }

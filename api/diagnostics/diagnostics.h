@@ -45,6 +45,7 @@ void log_files_append_last(const struct log_files *self, struct slice line);
 
 struct retained_log;
 
+// With a size of 0, there are no files, and only the newest lines stay in memory.
 struct retained_log *retained_log_create(uint64_t size_max);
 // Starts writing. The caller must hold the lock of the data directory. A failure is only logged.
 void retained_log_start(struct retained_log *self, const char *data_dir);

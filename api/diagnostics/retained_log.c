@@ -237,6 +237,7 @@ struct retained_log *retained_log_create(uint64_t size_max) {
 
 void retained_log_start(struct retained_log *self, const char *data_dir) {
     ASSERT(!self->has_thread);
+    if (self->files.size_max == 0) { return; }
     self->files.data_dir_fd = open(data_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
     int error = self->files.data_dir_fd < 0 ? errno : 0;
     (void)pthread_mutex_lock(&self->mu);
@@ -312,7 +313,7 @@ void retained_log_read(struct retained_log *self, uint64_t cursor, uint64_t time
     }
     if (!request.done) { add_unwritten(self, out); }
     (void)pthread_mutex_unlock(&self->mu);
-    if (request.done) { return; }
+    if (request.done || self->files.size_max == 0) { return; }
     out->skipped = true;
     (void)err_set(&out->disk_error, STATUS_IO, "the disk is not responding");
 }

@@ -80,6 +80,7 @@ lightcone_cc_library(
     ),
     hdrs = [
         "node.h",
+        "node_encryption.h",
         "node_monitor.h",
         "node_rewrite.h",
     ],
@@ -87,6 +88,7 @@ lightcone_cc_library(
     deps = [
         ":identity",
         ":join",
+        ":keyring",
         ":node_address",
         ":node_mark",
         ":node_origin",
@@ -141,6 +143,26 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/shard",
+    ],
+)
+
+# The keys of an encrypted data directory.
+lightcone_cc_library(
+    name = "keyring",
+    srcs = [
+        "keyring.c",
+        "master_keys.c",
+    ],
+    hdrs = [
+        "keyring.h",
+        "master_keys.h",
+    ],
+    deps = [
+        ":identity",
+        "//dataplane/base",
+        "//dataplane/codec",
+        "//deploy/bazel/sys:openssl",
+        "//storage/cipher",
     ],
 )
 

@@ -87,6 +87,10 @@ const struct config__setting CONFIG__SETTINGS[] = {
     {SETTING(CONFIG__FLAG, "tls.plain_peers", tls_plain_peers, 0, 1),
      .help = "Also allows plaintext between nodes, while a running cluster migrates to TLS. "
              "Requires `tls.dir`."},
+    {TEXT(CONFIG__PATH, "encryption.key_file", encryption_key_file), .optional = true,
+     .help = "File of master keys, newest first. A node that has it at its first start is "
+             "[encrypted at rest](../how-to/encryption.md), and then always needs it. The file is "
+             "reread every five seconds and on SIGHUP."},
     {TEXT(CONFIG__PATH, "audit.file", audit_file), .optional = true,
      .help = "File for the audit log. If unset, audit events go to the main log."},
     {TEXT(CONFIG__NAME, "etcd.keyspace", etcd_keyspace),
@@ -177,7 +181,7 @@ const struct config__setting CONFIG__SETTINGS[] = {
      .help = "Requests slower than this are logged as `rpc.slow`; 0 disables this."},
     {NUMBER("log.retain_mb", log_retain_mb, 0, 4096),
      .help = "Size of the [retained log](../how-to/debug-bundle.md#the-retained-log) in the data "
-             "directory; 0 disables it."},
+             "directory; 0 disables it. An encrypted node keeps only 512KiB, in memory."},
 };
 const uint32_t CONFIG__SETTING_COUNT = sizeof(CONFIG__SETTINGS) / sizeof(CONFIG__SETTINGS[0]);
 static_assert(sizeof(CONFIG__SETTINGS) <= NODE_CONFIG_SETTINGS_MAX * sizeof(CONFIG__SETTINGS[0]),

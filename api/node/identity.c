@@ -39,6 +39,7 @@ struct identity {
     int dir_fd;   // -1 = closed
     int lock_fd;  // likewise
     uint64_t incarnation;
+    uint64_t encryption_id;
     uint32_t boot;
     bool founded;
     struct join_cluster cluster;  // when founded
@@ -99,13 +100,16 @@ static void identity_encode(const struct identity *self, struct buf *out) {
     codec_put_varint(&w, self->needed_version);
     join_put_versions(&w, &self->cluster);
     codec_put_u64(&w, self->incarnation);
+    if (self->encryption_id != 0) { codec_put_u64(&w, self->encryption_id); }
     codec_put_u32(&w, self->boot);
     codec_put_u8(&w, self->founded ? 1 : 0);
     if (self->founded) { put_cluster(&w, &self->cluster); }
     codec_put_varint(&w, self->support_ns);
     catalog_rebuild_put(&w, &self->cluster.rebuild);
     ASSERT(w.status == STATUS_OK);
-    enum status st = codec_seal(out, IDENTITY_FORMAT, IDENTITY_FORMAT_KIND, buf_slice(&payload));
+    const uint8_t kind =
+        self->encryption_id != 0 ? IDENTITY_FORMAT_KIND_ENCRYPTED : IDENTITY_FORMAT_KIND;
+    enum status st = codec_seal(out, IDENTITY_FORMAT, kind, buf_slice(&payload));
     ASSERT(st == STATUS_OK);
     buf_deinit(&payload);
 }
@@ -128,17 +132,18 @@ static enum status identity_decode(struct identity *self, struct slice file) {
     if (!join_get_versions(&r, &cluster) || cluster.version > needed) { codec_fail(&r); }
     if (needed < CLUSTER_VERSION_MIN) { codec_fail(&r); }
     uint64_t incarnation = codec_get_u64(&r);
+    uint64_t encryption_id = kind == IDENTITY_FORMAT_KIND_ENCRYPTED ? codec_get_u64(&r) : 0;
     uint32_t boot = codec_get_u32(&r);
     uint8_t founded = codec_get_u8(&r);
     if (founded == 1) { get_cluster(&r, &cluster); }
     const uint64_t support_ns = codec_get_varint(&r);
     catalog_rebuild_get(&r, &cluster.rebuild);
-    if (kind != IDENTITY_FORMAT_KIND || founded > 1 || incarnation == 0 || boot == 0) {
-        codec_fail(&r);
-    }
+    if (kind != IDENTITY_FORMAT_KIND && encryption_id == 0) { codec_fail(&r); }
+    if (founded > 1 || incarnation == 0 || boot == 0) { codec_fail(&r); }
     st = codec_finish(&r);
     if (st != STATUS_OK) { return st; }
     self->incarnation = incarnation;
+    self->encryption_id = encryption_id;
     self->boot = boot;
     self->founded = founded == 1;
     self->cluster = cluster;
@@ -206,17 +211,24 @@ static enum status identity_store(const struct identity *self, struct err *err) 
     return st;
 }
 
-static enum status read_file(const struct identity *self, int fd, struct buf *out,
+static enum status file_error(const struct identity *self, const char *name, const char *verb,
+                              struct err *err) {
+    char what[2 * TEMP_NAME_SIZE];
+    (void)snprintf(what, sizeof(what), "%s cannot be %s", name, verb);
+    return system_error(self, what, err);
+}
+
+static enum status read_file(const struct identity *self, const char *name, int fd, struct buf *out,
                              struct err *err) {
     uint8_t block[4096];
     for (;;) {
         ssize_t size = read(fd, block, sizeof(block));
         if (size == 0) { return STATUS_OK; }
         if (size < 0 && errno == EINTR) { continue; }
-        if (size < 0) { return system_error(self, IDENTITY_FILE " cannot be read", err); }
+        if (size < 0) { return file_error(self, name, "read", err); }
         if (buf_append(out, slice_make(block, (size_t)size)) != STATUS_OK) {
-            return err_set(err, STATUS_CORRUPT, "%.*s: " IDENTITY_FILE " is larger than %d bytes",
-                           DIR_SHOWN_SIZE_MAX, self->path, IDENTITY_SIZE_MAX);
+            return err_set(err, STATUS_CORRUPT, "%.*s: %s is larger than %zu bytes",
+                           DIR_SHOWN_SIZE_MAX, self->path, name, out->size_max);
         }
     }
 }
@@ -234,19 +246,24 @@ static enum status too_old(const struct identity *self, uint32_t spoken, struct 
 }
 
 enum status identity_read_bytes(const struct identity *self, struct buf *out, struct err *err) {
+    return identity_read_file(self, IDENTITY_FILE, out, err);
+}
+
+enum status identity_read_file(const struct identity *self, const char *name, struct buf *out,
+                               struct err *err) {
     // Not blocking, lest a FIFO of that name stop the start for ever.
-    int fd = openat(self->dir_fd, IDENTITY_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    int fd = openat(self->dir_fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     if (fd < 0 && errno == ENOENT) { return STATUS_NOT_FOUND; }
-    if (fd < 0) { return system_error(self, IDENTITY_FILE " cannot be opened", err); }
+    if (fd < 0) { return file_error(self, name, "opened", err); }
     struct stat info;
     enum status st = STATUS_OK;
     if (fstat(fd, &info) != 0) {
-        st = system_error(self, IDENTITY_FILE " cannot be examined", err);
+        st = file_error(self, name, "examined", err);
     } else if (!S_ISREG(info.st_mode)) {
-        st = err_set(err, STATUS_CORRUPT, "%.*s: " IDENTITY_FILE " is not a regular file",
-                     DIR_SHOWN_SIZE_MAX, self->path);
+        st = err_set(err, STATUS_CORRUPT, "%.*s: %s is not a regular file", DIR_SHOWN_SIZE_MAX,
+                     self->path, name);
     } else {
-        st = read_file(self, fd, out, err);
+        st = read_file(self, name, fd, out, err);
     }
     (void)close(fd);
     return st;
@@ -385,7 +402,21 @@ static enum status draw_incarnation(struct identity *self, struct err *err) {
     return STATUS_OK;
 }
 
-static enum status start(struct identity *self, struct err *err) {
+static enum status check_encryption(const struct identity *self, bool encrypts, struct err *err) {
+    if (encrypts == (self->encryption_id != 0)) { return STATUS_OK; }
+    const char *what = "is encrypted, but encryption.key_file is not set";
+    if (encrypts && self->founded) {
+        what = "is not encrypted, and only a new node can be: unset encryption.key_file, or "
+               "replace the node (docs/how-to/encryption.md)";
+    } else if (encrypts) {
+        what = "was created without encryption.key_file; the node has not joined a cluster, so "
+               "empty the directory and start it again";
+    }
+    return err_set(err, STATUS_FAILED_PRECONDITION, "%.*s: %s", DIR_SHOWN_SIZE_MAX, self->path,
+                   what);
+}
+
+static enum status start(struct identity *self, bool encrypts, struct err *err) {
     enum status st = open_directory(self, true, err);
     if (st != STATUS_OK) { return st; }
     st = check_foreign(self, err);
@@ -399,9 +430,12 @@ static enum status start(struct identity *self, struct err *err) {
     st = identity_load(self, err);
     if (st == STATUS_NOT_FOUND) {
         self->needed_version = CLUSTER_VERSION_MIN;
+        if (encrypts) { self->needed_version = IDENTITY_ENCRYPTED_VERSION; }
         self->cluster.version = self->cluster.founded_version = CLUSTER_VERSION_MIN;
         st = draw_incarnation(self, err);
+        self->encryption_id = encrypts ? self->incarnation : 0;
     }
+    if (st == STATUS_OK) { st = check_encryption(self, encrypts, err); }
     if (st != STATUS_OK) { return st; }
     if (faccessat(self->dir_fd, IDENTITY_OLD_COPY, F_OK, AT_SYMLINK_NOFOLLOW) == 0) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
@@ -438,9 +472,10 @@ enum status identity_inspect(const char *data_dir, struct identity **out_identit
     return STATUS_OK;
 }
 
-enum status identity_open(const char *data_dir, struct identity **out_identity, struct err *err) {
+static enum status open_as(const char *data_dir, bool encrypts, struct identity **out_identity,
+                           struct err *err) {
     struct identity *self = identity_new(data_dir);
-    enum status st = start(self, err);
+    enum status st = start(self, encrypts, err);
     if (st != STATUS_OK) {
         identity_close(self);
         return st;
@@ -448,6 +483,15 @@ enum status identity_open(const char *data_dir, struct identity **out_identity, 
     ASSERT(self->incarnation != 0);
     *out_identity = self;
     return STATUS_OK;
+}
+
+enum status identity_open(const char *data_dir, struct identity **out_identity, struct err *err) {
+    return open_as(data_dir, false, out_identity, err);
+}
+
+enum status identity_open_encrypted(const char *data_dir, struct identity **out_identity,
+                                    struct err *err) {
+    return open_as(data_dir, true, out_identity, err);
 }
 
 void identity_close(struct identity *self) {
@@ -494,6 +538,10 @@ uint64_t identity_incarnation(const struct identity *self) {
     return self->incarnation;
 }
 
+uint64_t identity_encryption_id(const struct identity *self) {
+    return self->encryption_id;
+}
+
 uint32_t identity_boot(const struct identity *self) {
     return self->boot;
 }
@@ -510,6 +558,7 @@ enum status identity_found(struct identity *self, const struct join_cluster *clu
     ASSERT(cluster->member_count <= SHARD_REPLICAS_MAX);
     ASSERT(cluster->founded_version > 0);
     ASSERT(cluster->version >= CLUSTER_VERSION_MIN);
+    ASSERT_IF(self->encryption_id != 0, cluster->version >= IDENTITY_ENCRYPTED_VERSION);
     ASSERT(cluster->version >= cluster->founded_version);
     if (self->founded) {
         return err_set(err, STATUS_ALREADY_EXISTS, "%.*s: already belongs to node %u of a cluster",
@@ -529,7 +578,8 @@ enum status identity_check_version(const struct identity *self, uint32_t spoken,
 }
 
 uint32_t identity_needed_version(const struct identity *self) {
-    return self->founded ? self->needed_version : (uint32_t)CLUSTER_VERSION_MIN;
+    return self->founded || self->encryption_id != 0 ? self->needed_version
+                                                     : (uint32_t)CLUSTER_VERSION_MIN;
 }
 
 enum status identity_keep_versions(struct identity *self, uint32_t needed, uint32_t known,

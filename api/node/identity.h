@@ -20,16 +20,21 @@ struct identity;
 
 // The envelope of the file (codec_seal). Its payload begins with the version that programs need.
 enum { IDENTITY_FORMAT = 2, IDENTITY_FORMAT_KIND = 'I', IDENTITY_SIZE_MAX = 16 << 10 };
+// An encrypted directory has another kind, and needs that version even before it has a cluster.
+enum { IDENTITY_FORMAT_KIND_ENCRYPTED = 'E', IDENTITY_ENCRYPTED_VERSION = CLUSTER_VERSION_14 };
 
 // Opens a data directory, creating it (not its parents) and its identity when there is none, and
 // raises the boot number. err names the directory or file and what is wrong with it:
 // FAILED_PRECONDITION  locked by another process; not a directory; files of somebody else in it;
-//                      an old copy
+//                      an old copy; encrypted
 // CORRUPT              the identity does not decode, as one that needs migration does not
 // NOT_SUPPORTED        the cluster's version is too new for this program
 // IO                   not readable or not writable; NO_SPACE: the disk is full
 NODISCARD enum status identity_open(const char *data_dir, struct identity **out_identity,
                                     struct err *err);
+// The same for a directory that is encrypted, or new. FAILED_PRECONDITION for any other.
+NODISCARD enum status identity_open_encrypted(const char *data_dir, struct identity **out_identity,
+                                              struct err *err);
 void identity_close(struct identity *self);
 
 // The steps of identity_open, for migration. None of them raises the boot number.
@@ -44,6 +49,9 @@ void identity_sync(const struct identity *self);
 // Appends the file to `out`. NOT_FOUND, without a message, if there is none.
 NODISCARD enum status identity_read_bytes(const struct identity *self, struct buf *out,
                                           struct err *err);
+// The same for another small file of the directory.
+NODISCARD enum status identity_read_file(const struct identity *self, const char *name,
+                                         struct buf *out, struct err *err);
 // Takes the identity from these bytes instead of the file.
 NODISCARD enum status identity_load_bytes(struct identity *self, struct slice bytes,
                                           struct err *err);
@@ -63,6 +71,8 @@ void identity_condemn(struct identity *self);
 NODISCARD enum status identity_bind(struct identity *self, const char *address, struct err *err);
 // Random, of the directory; never 0.
 uint64_t identity_incarnation(const struct identity *self);
+// Random, and never replaced; 0 = the directory is not encrypted.
+uint64_t identity_encryption_id(const struct identity *self);
 // How often the directory was opened, this time included; from 1.
 uint32_t identity_boot(const struct identity *self);
 // False while the node belongs to no cluster.

@@ -7,6 +7,7 @@
 
 #include "api/node/node.h"
 
+#include "api/node/keyring.h"
 #include "api/node/node_address.h"
 #include "api/node/node_internal.h"
 #include "controlplane/node/health/node_health.h"
@@ -395,6 +396,7 @@ static enum status open_data(struct node *self, struct err *err) {
         .write_buffer_size = buffer_size(self->options.write_buffer_size),
         .compactions_max = self->options.compaction_threads,
         .ballast = self->space.data,
+        .cipher = node__cipher(self),
     };
     return node__data_open(self, &options, err);
 }
@@ -470,6 +472,15 @@ static enum status open_transport(struct node *self, struct err *err) {
     return transport_create(&config, &self->transport, err);
 }
 
+static enum status open_directory(struct node *self, struct err *err) {
+    if (self->options.key_file != NULL) { return node__open_encrypted(self, err); }
+    enum status st = STATUS_OK;
+    do {
+        st = identity_open(self->data_dir, &self->identity, err);
+    } while (node__make_space(self, st));
+    return st;
+}
+
 enum status node_create(const struct node_options *options, struct node **out_node,
                         struct err *err) {
     struct node *self = mem_alloc(sizeof(*self));
@@ -484,10 +495,7 @@ enum status node_create(const struct node_options *options, struct node **out_no
     self->mark.fd = -1;
     buf_init(&self->peers.job.bytes, NODE_PEERS_SIZE_MAX);
     node__space_init(self);
-    enum status st = STATUS_OK;
-    do {
-        st = identity_open(self->data_dir, &self->identity, err);
-    } while (node__make_space(self, st));
+    enum status st = open_directory(self, err);
     if (st == STATUS_OK) {
         st = identity_check_version(self->identity, node_spoken_version(self), err);
     }
@@ -600,6 +608,7 @@ void node_destroy(struct node *self) {
     bytes_unref(self->revoked.unsaved);
     bytes_unref(self->revoked.saving);
     node_mark_close(&self->mark);
+    keyring_close(self->keyring);
     if (self->identity != NULL) { identity_close(self->identity); }
     mem_free(self);
 }

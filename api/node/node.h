@@ -19,6 +19,7 @@ struct tls_keeper;
 
 struct node_options {
     const char *data_dir;
+    const char *key_file;        // NULL: no encryption; borrowed until destroy
     const char *peer_listen;     // "host:port"
     const char *peer_advertise;  // NULL: peer_listen as bound
     const char *join[NODE_JOIN_MAX];

@@ -118,7 +118,8 @@ static void refuse_old_cluster(struct node *self, const struct join_cluster *clu
         "run `lightcone cluster upgrade --without %u` on the cluster; this node then joins",
         cluster->self.v);
     LOG_ERROR("node.join.cluster_too_old", LOG_U64("cluster_version", cluster->version),
-              LOG_U64("needed", CLUSTER_VERSION_MIN), LOG_STR("what_to_do", remedy.message));
+              LOG_U64("needed", identity_needed_version(self->identity)),
+              LOG_STR("what_to_do", remedy.message));
 }
 
 static void on_welcome(struct node *self, struct slice body) {
@@ -137,7 +138,7 @@ static void on_welcome(struct node *self, struct slice body) {
         return;
     }
     if (is_initialised(self)) { return; }
-    if (cluster.version < CLUSTER_VERSION_MIN) {
+    if (cluster.version < identity_needed_version(self->identity)) {
         refuse_old_cluster(self, &cluster);
         return;
     }

@@ -63,6 +63,15 @@ uint32_t node_expected_count(const struct node *self) {
     return asked > named ? asked : named;
 }
 
+// Returns the newest version supported by all nodes that have asked to join.
+static uint32_t common_version(const struct node *self) {
+    uint32_t version = node_spoken_version(self);
+    for (uint32_t i = 0; i < self->joiner_count; i++) {
+        if (self->joiners[i].version < version) { version = self->joiners[i].version; }
+    }
+    return version;
+}
+
 static enum status check(const struct node *self, uint32_t replicas, struct err *err) {
     if (self->cluster.self.v != 0) {
         return err_set(err, STATUS_ALREADY_EXISTS, "this node already belongs to a cluster");
@@ -82,6 +91,12 @@ static enum status check(const struct node *self, uint32_t replicas, struct err 
                        "the node at %s (listed in `join`) has no cluster version in common with "
                        "this node; upgrade the older of the two",
                        incompatible);
+    }
+    if (self->keyring != NULL && common_version(self) < IDENTITY_ENCRYPTED_VERSION) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "encryption needs cluster version %d, but a node that has asked to join "
+                       "supports only %u; upgrade that node",
+                       IDENTITY_ENCRYPTED_VERSION, common_version(self));
     }
     if (replicas != 0 && (replicas % 2 == 0 || replicas > SHARD_REPLICAS_MAX)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "%u is not an odd number from 1 to %d",
@@ -133,15 +148,6 @@ static void add_member(struct join_cluster *cluster, const struct catalog_node *
     member->id = (struct node_id){cluster->member_count};
     member->incarnation = node->incarnation;
     memcpy(member->peer_address, node->peer_address, sizeof(member->peer_address));
-}
-
-// Returns the newest version supported by all nodes that have asked to join.
-static uint32_t common_version(const struct node *self) {
-    uint32_t version = node_spoken_version(self);
-    for (uint32_t i = 0; i < self->joiner_count; i++) {
-        if (self->joiners[i].version < version) { version = self->joiners[i].version; }
-    }
-    return version;
 }
 
 static bool share_host(const struct catalog_node *a, const struct catalog_node *b) {

@@ -225,6 +225,8 @@ struct node {
     struct node_options options;
     char data_dir[NODE_PATH_SIZE_MAX];
     struct identity *identity;
+    struct keyring *keyring;  // NULL = the node is not encrypted
+    struct err key_failure;   // of the last node_encryption_reload
     struct catalog_node self;
     struct join_cluster cluster;
     struct loop *loop;
@@ -302,6 +304,12 @@ void node__send_welcome(struct node *self, struct transport_connection_id to, st
 void node__join_on_time(struct node *self, uint64_t now_ns);
 // Brings the core to life under self->cluster.
 enum status node__start_core(struct node *self, struct err *err);
+
+// node_encryption.c
+// Opens the identity and the keyring, before any store: there, a wrong key looks like corruption.
+NODISCARD enum status node__open_encrypted(struct node *self, struct err *err);
+// NULL if the node is not encrypted.
+const struct cipher *node__cipher(const struct node *self);
 
 // node_peers.c
 void node__on_peer(void *ctx, struct node_id peer, bool is_up);

@@ -87,6 +87,7 @@ enum status node__log_open(struct node *self, uint64_t index_size, struct err *e
         .segment_size = SEGLOG_SEGMENT_SIZE,
         .index_size = index_size,
         .random = identity_incarnation(self->identity) ^ loop_wall_us(),
+        .cipher = node__cipher(self),
     };
     st = create_if_new(self, path, &options, err);
     if (st != STATUS_OK) { return st; }

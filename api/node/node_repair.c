@@ -93,8 +93,10 @@ static enum status create_store(struct node *self, struct err *err) {
         return err_set(err, STATUS_IO, "cannot delete " NEW_STORE ": %s", strerrordesc_np(errno));
     }
     const struct path path = path_of(self, NEW_STORE);
-    const struct rocksdb_engine_options options = {
-        .use = ROCKSDB_ENGINE_DATA, .path = path.text, .create_if_missing = true};
+    const struct rocksdb_engine_options options = {.use = ROCKSDB_ENGINE_DATA,
+                                                   .path = path.text,
+                                                   .create_if_missing = true,
+                                                   .cipher = node__cipher(self)};
     struct engine *store = NULL;
     enum status st = rocksdb_engine_open(&options, &store, err);
     if (st != STATUS_OK) { return st; }

@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterator
 
 TABLE_MAGIC = (0x88E241B785F4CFF7).to_bytes(8, "little")
+ENCRYPTION_MAGIC = b"lightcone e1"
 FOOTER_SIZE = 53
 SECTOR_SIZE, PAYLOAD_SIZE = 512, 496
 UNCOMPRESSED, SNAPPY, LZ4 = 0, 1, 4
@@ -57,12 +58,18 @@ def entries(table: bytes, block: bytes, index_levels: int) -> Iterator[bytes]:
             yield key + block[at - size:at]
 
 
+def is_encrypted(table: pathlib.Path, data: bytes) -> bool:
+    """A table that a crash has cut off before its header counts too, if its store is encrypted."""
+    return data.startswith(ENCRYPTION_MAGIC) or (len(data) < len(ENCRYPTION_MAGIC) and
+                                                 table.with_name("CURRENT").read_bytes().startswith(ENCRYPTION_MAGIC))
+
+
 def contents(path: pathlib.Path) -> bytes:
     """Returns the file, followed by its decoded form."""
     data = path.read_bytes()
     if path.suffix == ".seg":
         return data + b"".join(data[at:at + PAYLOAD_SIZE] for at in range(0, len(data), SECTOR_SIZE))
-    if path.suffix != ".sst":
+    if path.suffix != ".sst" or is_encrypted(path, data):
         return data
     if not data.endswith(TABLE_MAGIC):
         raise EOFError(path)

@@ -14,6 +14,7 @@ import unittest
 import cluster as clusters
 from apart import ROWS, outrun, replica_of, roles
 from cluster import Cluster, Node, cli, free_ports, get, put, wait
+from encryption import encrypt, new_key
 from load import Load
 from log_lines import line, lines
 from secure import SecureCluster
@@ -186,6 +187,34 @@ class UpgradeTest(RollingCase):
             self.assertEqual(lines(late, "node.joined"), [])
             old_cli(first, "cluster upgrade --without 2")
             line(late, "node.ready")
+
+    def test_an_encrypted_node_needs_version_14_and_older_releases_refuse_its_directory(self):
+        old = RELEASES[-1].daemon()
+        with begin([old]) as cluster:
+            (first,) = cluster.found().nodes
+            late = Node(pathlib.Path(cluster.directory.name), 2, free_ports(2), [first.peer])
+            self.addCleanup(late.close)
+            plain_config = late.config.read_text()
+
+            def assert_refused():
+                late.stop()
+                config = late.config.read_text()
+                late.config.write_text(plain_config)
+                files = {path: path.read_bytes() for path in late.data.rglob("*") if path.is_file() and path.name != "LOCK"}
+                self.assertIn("run a newer version", start_fails(late, old))
+                self.assertEqual(files, {path: path.read_bytes() for path in files})
+                late.config.write_text(config)
+            encrypt(late, new_key())
+            late.start()
+            self.assertIn("cluster upgrade --without 2", line(late, "node.join.cluster_too_old", cluster_version=13, needed=14)["what_to_do"])
+            assert_refused()
+            first.stop()
+            first.program = NEW
+            first.start()
+            late.start()
+            wait(lambda: upgrade(first, "--without", "2").returncode == 0)
+            line(late, "node.ready")
+            assert_refused()
 
     def test_an_admin_with_a_certificate_ends_the_migration(self):
         cluster = SecureCluster(3)

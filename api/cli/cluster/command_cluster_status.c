@@ -38,7 +38,23 @@ enum { NODE_TIMEOUT_MS = 1000, NAMED_MAX = 10, WAIT_CALL_MS = 3000, WAIT_PAUSE_M
 
 // --- Some faults are known only to one node, or to a shard's leader, so all nodes are asked.
 
+// Keeps the list in the order of the nodes.
+static void add_encryption(json_t *list, const Lightcone__V1__ClusterStatusResponse *status) {
+    if (status->initialized == 0) { return; }
+    size_t at = json_array_size(list);
+    while (at > 0 && json_integer_value(json_object_get(json_array_get(list, at - 1), "node")) >
+                         status->served_by) {
+        at--;
+    }
+    const bool is_encrypted = status->encryption_key_id[0] != '\0';
+    (void)json_array_insert_new(list, at,
+                                json_pack("{s:I,s:b,s:s?}", "node", (json_int_t)status->served_by,
+                                          "encrypted", is_encrypted, "key_id",
+                                          is_encrypted ? status->encryption_key_id : NULL));
+}
+
 static void add_answer(json_t *object, const Lightcone__V1__ClusterStatusResponse *status) {
+    add_encryption(json_object_get(object, "encryption"), status);
     for (size_t i = 0; i < status->n_findings; i++) {
         const Lightcone__V1__HealthFinding *it = status->findings[i];
         findings_add(json_object_get(object, "findings"),
@@ -101,6 +117,7 @@ static bool ask_all_nodes(struct cli *cli, const Lightcone__V1__ClusterStatusRes
                           json_t *object) {
     (void)json_object_set_new(object, "incomplete", json_array());
     (void)json_object_set_new(object, "findings", json_array());
+    (void)json_object_set_new(object, "encryption", json_array());
     add_answer(object, status);
     if (status->initialized == 0) { return true; }
     struct err err;
@@ -134,6 +151,43 @@ static void add_ids_line(struct columns *out, const char *title, const char *nou
     buf_deinit(&text);
 }
 
+static bool share_key(const json_t *list, size_t a, size_t b) {
+    return json_equal(json_object_get(json_array_get(list, a), "key_id"),
+                      json_object_get(json_array_get(list, b), "key_id"));
+}
+
+// Adds a row "2 of 4: node 1, 3 (key 5f2a9c01); not node 2; 1 did not answer", if any node is.
+static void add_encryption_line(struct columns *out, uint32_t node_count) {
+    const json_t *list = json_object_get(out->json, "encryption");
+    const size_t size = json_array_size(list);
+    size_t encrypted = 0;
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    for (size_t first = 0; first < size; first++) {
+        const char *key = json_string_value(json_object_get(json_array_get(list, first), "key_id"));
+        encrypted += key != NULL;
+        size_t earlier = 0;
+        while (!share_key(list, earlier, first)) {
+            earlier++;
+        }
+        if (earlier < first) { continue; }
+        text_addf(&text, "%s%snode", first == 0 ? ": " : "; ", key == NULL ? "not " : "");
+        for (size_t i = first; i < size; i++) {
+            if (!share_key(list, i, first)) { continue; }
+            text_addf(
+                &text, "%s %lld", i > first ? "," : "",
+                (long long)json_integer_value(json_object_get(json_array_get(list, i), "node")));
+        }
+        if (key != NULL) { text_addf(&text, " (key %s)", key); }
+    }
+    if (size < node_count) { text_addf(&text, "; %zu did not answer", node_count - size); }
+    if (encrypted > 0) {
+        columns_cell(out, "encrypted", "%zu of %" PRIu32 "%s", encrypted, node_count,
+                     text_string(&text));
+    }
+    buf_deinit(&text);
+}
+
 static void add_verdict_lines(struct columns *out) {
     const json_t *findings = json_object_get(out->json, "findings");
     columns_cell(out, "health", "%s", findings_verdict(findings));
@@ -153,6 +207,7 @@ static void add_lines(struct columns *out, const Lightcone__V1__ClusterStatusRes
                  status->node_count);
     add_ids_line(out, "unreachable", "node", json_object_get(object, "away"),
                  status->node_count - status->node_live_count);
+    add_encryption_line(out, status->node_count);
     columns_cell(out, "keyspaces", "%" PRIu32, status->keyspace_count);
     columns_cell(out, "shards", "%" PRIu64, status->shard_count);
     add_ids_line(out, "without leader", "shard", json_object_get(object, "leaderless"),
@@ -390,7 +445,8 @@ const struct cli_command commands_cluster_status = {
     .details =
         "Health is `unavailable` if there is a critical finding, `degraded` if there is a warning, "
         "and `healthy` otherwise. The `needs snapshot` row lists shards with a replica that is "
-        "waiting for a snapshot. Use `shard show` to follow the progress.",
+        "waiting for a snapshot. Use `shard show` to follow the progress. If any node is "
+        "encrypted at rest, the `encrypted` row lists the nodes by the ID of their master key.",
     .examples = "  lightcone cluster status\n"
                 "  lightcone cluster status --check\n"
                 "  lightcone cluster status --wait-healthy --timeout 5m\n"

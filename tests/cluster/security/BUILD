@@ -15,6 +15,7 @@ lightcone_cc_binary(
 cluster_suite(
     extra_data = {
         "audited_grants_test": ["users_test.py"],
+        "encryption_test": ["//tests/chaos:fixtures"],
         "least_privilege_test": ["users_test.py"],
         "tls_client_test": [":visit"],
         "users_test": ["//:docs/how-to/access-control.md"],
@@ -23,6 +24,10 @@ cluster_suite(
         "audited_grants_test": [
             "BackupTest",
             "LossTest",
+        ],
+        "encryption_test": [
+            "FaultTest",
+            "KeyTest",
         ],
         "least_privilege_test": ["RunnerTest"],
         "tls_client_test": ["ChangeTest"],

@@ -58,6 +58,7 @@ static const struct rule LOG_TEXTS[] = {
     {"daemon.unprotected", "hook risk what_to_do"},
     {"daemon.threads", "cores pollers readers cache_readers compactions"},
     {"daemon.reloaded", "log_level"},
+    {"encryption.*", "key_id from to"},
     {"config.*", "setting option"},
     {"tls.loaded tls.expires tls.expired", "certificate at expires"},
     {NULL, NULL},
@@ -65,7 +66,7 @@ static const struct rule LOG_TEXTS[] = {
 
 // Operation.why and ClusterStatusResponse.remarks are absent because they can quote a pin's owner.
 static const struct rule MESSAGE_TEXTS[] = {
-    {"ClusterStatusResponse", "version health"},
+    {"ClusterStatusResponse", "version health encryption_key_id"},
     {"HealthFinding", "check severity text command"},
     {"Node", "peer_address rpc_address region zone host disk_state clock_state"},
     {"NodeShowResponse", "version disk_state write_state"},

@@ -42,6 +42,16 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "keyring_test",
+    srcs = ["keyring_test.c"],
+    waits = True,
+    deps = [
+        "//api/node:keyring",
+        "//tests/unit/storage/engine:scratch_dir",
+    ],
+)
+
+lightcone_cc_test(
     name = "node_room_test",
     srcs = ["node_room_test.c"],
     deps = ["//api/node:node_room"],
