@@ -5,6 +5,7 @@ cluster_test(
     name = "production_test",
     timeout = "eternal",
     data = glob(["*.py"]) + [
+        "//:docs/how-to/encryption.md",
         "//:docs/how-to/production-checklist.md",
         "//:docs/how-to/restore.md",
         "//:docs/how-to/several-nodes.md",

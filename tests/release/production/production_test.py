@@ -9,6 +9,7 @@ sys.path += [str(pathlib.Path(__file__).resolve().parents[3] / name)
              for name in ("tests/release/package", "tests/cluster/console", "tests/cluster/incidents", "docs/examples")]
 
 import command_steps as command  # noqa: E402
+import encryption_steps as encryption  # noqa: E402
 import failure_steps as failure  # noqa: E402
 import job_steps as job  # noqa: E402
 import routine_steps as routine  # noqa: E402
@@ -20,11 +21,12 @@ STEPS = (
     routine.deploy, routine.sandbox, routine.checklist, routine.console,
     command.keys, command.transactions, command.documents, command.keyspaces, command.shards, command.nodes, command.access, command.outbox,
     command.ledger, command.scheduled_backups, command.etcd_import, command.diagnostics,
+    encryption.conversion, encryption.key_rotation,
     job.start, routine.certificate_rotation, routine.rolling_restart,
     failure.crash, failure.host_loss, failure.region_outage, failure.point_in_time_restore, failure.tenant_restore,
     job.takeover, failure.cluster_restore, job.restored,
     routine.node_replacement, failure.shard_recovery, failure.cluster_recovery, failure.restore_after_recovery,
-    command.every_command_has_run,
+    encryption.no_plaintext, command.every_command_has_run,
 )
 
 

@@ -203,7 +203,10 @@ def certificate_rotation(site: Deployment) -> None:
 
 
 def node_replacement(site: Deployment) -> None:
-    node = next(it for it in reversed(site.nodes) if site.json(f"node show {it.id}")["replica_count"] > 0)
+    replace(site, next(it for it in reversed(site.nodes) if site.json(f"node show {it.id}")["replica_count"] > 0))
+
+
+def replace(site: Deployment, node: Node) -> None:
     old_id = node.id
     site.cli(f"node decommission {old_id} --wait")
     assert all(it["node"] != old_id for shard in site.json("shard list")["shards"] for it in shard["replicas"])
