@@ -201,6 +201,22 @@ TEST(test_hot_reads_do_not_starve_a_single_shard_join) {
                     (struct change){.home = B, .first = 2, .count = 2, .amount = 1, .reads = true});
 }
 
+// Regression: the sender rested whenever its watch paused, and so fell behind by seconds.
+TEST(test_a_stream_keeps_up_with_writes_to_many_shards) {
+    enum { SHARDS = 100, LAG_MS_MAX = 500 };
+    create_as((struct catalog_create_keyspace){"carts", .shard_count = SHARDS}, 2, 1,
+              (struct homes_limits){0});
+    uint8_t space[SHARD_KEY_SIZE_MAX];
+    for (uint32_t i = 0; i < SHARDS; i++) {
+        const uint8_t name[] = {(uint8_t)(i * 256 / SHARDS), UINT8_MAX};
+        const struct slice key =
+            shard_full_key(homes.keyspaces[A], slice_make(name, sizeof(name)), space);
+        assert_int_equal(fleet_put(fleet, node_of(A), key, 1), STATUS_OK);
+    }
+    fleet_run(fleet, LAG_MS_MAX);
+    assert_int_equal(stats_of(B).keys, SHARDS);
+}
+
 // --- Scans ---
 
 TEST(test_a_transaction_too_large_for_a_join_is_scanned) {

@@ -107,6 +107,13 @@ static enum status add_change(struct homes_sender *self, struct command_change *
     return STATUS_OK;
 }
 
+// A watch pauses whenever a shard's page is used up. Resting then would let a backlog across many
+// shards advance by only one of them per page.
+static bool is_behind(const struct homes_sender *self, struct hlc_ts resolved) {
+    const uint64_t wall_us = env_wall_us(self->homes->config.watches->env);
+    return hlc_wall_us(resolved) + 2 * PAGE_INTERVAL_NS / 1000 < wall_us;
+}
+
 // A stalled sender stays silent, so that the receiver tries another node.
 static void send_when_due(struct homes_sender *self) {
     struct homes_stream *stream = &self->stream;
@@ -118,7 +125,9 @@ static void send_when_due(struct homes_sender *self) {
     if (homes__now(self->homes) < due_ns) {
         timer_by(self->homes->timers, &self->timer, due_ns);
     } else if (hlc_before(self->position, resolved) || !watch_is_stalled(stream->watch)) {
-        if (stream->page.count > 0) { stream->rest_until_ns = homes__now(self->homes) + REST_NS; }
+        if (stream->page.count > 0 && !is_behind(self, resolved)) {
+            stream->rest_until_ns = homes__now(self->homes) + REST_NS;
+        }
         send_page(self, resolved);
     }
 }
