@@ -128,6 +128,8 @@ enum status access_need_keyspace(const struct access_view *self, uint32_t keyspa
     if (access_view_is_operator(self) || access_rights_reach(self->rights, keyspace)) {
         return STATUS_OK;
     }
+    // A runner sees all names, and must learn that it has to create the keyspace of the jobs.
+    if (keyspace == 0 && access_rights_is_runner(self->rights)) { return STATUS_OK; }
     // The check of the keys follows, and its note tells which role is missing.
     if (only_logs(self) && self->pass->method->access == PROTO_ACCESS_DATA) { return STATUS_OK; }
     // Clients keep ids, and ask for the name again when they hear that one is gone.

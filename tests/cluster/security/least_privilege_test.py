@@ -108,6 +108,8 @@ class RunnerTest(RoleCase):
                            {"read shop us/", "consume shop", "export"}),
                           (f"backup one --keyspace shop --to {folder}/one --interval 1s", {"grants"})):
             self.command(f"job create {job}")
+            # Only the runner can create the keyspace of the jobs for the first one.
+            wait(lambda: all(it["runner"] for it in self.command("job list")["jobs"]), 60, "the runner")
             expected |= more
             self.assertEqual(reach(), expected, job)
         self.emit("mail", b"letter", "other")

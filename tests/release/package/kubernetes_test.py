@@ -87,7 +87,9 @@ class Pods(unittest.TestCase):
         self.cluster.reconcile()
         self.lightcone("outbox", "topics", "create", "shop", "mail")
         self.lightcone("job", "create", "outbox", "mail", "--keyspace", "shop", "--topic", "mail", "--to", "/dev/null")
-        until("the job", lambda: "job mail: starting" in self.cluster.pods["runner"].log())
+        log = self.cluster.pods["runner"].log
+        until("the job", lambda: "job mail: " in log())
+        self.assertIn("job mail: starting", log())
         runner = self.cluster.pods["runner"].enter()
         self.assertIn("may not read", run(*runner, "lightcone", "kv", "get", "shop", "0001", code=1))
         self.cluster.delete("runner")

@@ -67,7 +67,7 @@ class Pod:
     def environment(self) -> dict[str, str]:
         fields = {f"metadata.{name}": self.metadata[name] for name in ("name", "namespace")}
         fields["spec.nodeName"] = f"worker-of-{self.name}"
-        return {each["name"]: each["value"] if "value" in each else fields[each["valueFrom"]["fieldRef"]["fieldPath"]]
+        return {each["name"]: fields[each["valueFrom"]["fieldRef"]["fieldPath"]] if "valueFrom" in each else each.get("value", "")
                 for each in self.container["env"]}
 
     def confine(self) -> list[str]:
