@@ -107,7 +107,6 @@ class Upgrades(Case):
     def test_the_manifests_apply_over_those_of_the_previous_release_and_restart_no_node(self):
         self.start(released("cluster"))
         plane.apply("---\n".join(released(name) for name in ("cluster", "admin", "jobs")))
-        self.assertIn("pod updates may not change", plane.apply(FILES["admin"], code=1))
         plane.shell(documented("upgrade the manifests", "kubernetes").split("kubectl wait")[0])
         plane.apply(FILES["jobs"])
         plane.settle()

@@ -52,7 +52,7 @@ static const struct rule LOG_TEXTS[] = {
     {"home.opened home.removed home.restored home.erased home.stock_inherited",
      "keyspace region heir"},
     {"daemon.peer.listening daemon.rpc.listening daemon.http.listening node.address.doubtful "
-     "daemon.etcd.listening daemon.etcd_http.listening",
+     "daemon.etcd.listening daemon.etcd_http.listening daemon.grpc_vulnerable",
      "address"},
     {"node.fatal", "version build_id thread pc*"},
     {"daemon.unprotected", "hook risk what_to_do"},
