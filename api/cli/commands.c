@@ -16,7 +16,7 @@ static const struct args_option global_options[COMMANDS_GLOBAL_COUNT] = {
          .placeholder = "DIR",
          .help = "connect over TLS with the certificates in this directory (default: "
                  "$LIGHTCONE_CERTS); prefer:DIR also allows nodes without TLS; without client.crt, "
-                 "$LIGHTCONE_TOKEN identifies the user"},
+                 "$LIGHTCONE_TOKEN or the token in $LIGHTCONE_TOKEN_FILE identifies the user"},
     [COMMANDS_GLOBAL_FORMAT] = {.name = "format",
                                 .kind = ARGS_CHOICE,
                                 .placeholder = "table|json",

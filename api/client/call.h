@@ -23,7 +23,7 @@
 struct lc_ending {
     grpc_op open;  // the first operation, which sends the next field
     grpc_metadata sent[2];
-    uint32_t certificate;     // of the connection; see lc_credentials
+    uint32_t certificate;     // the sum of `certificate` and `renewals` in lc_credentials
     _Atomic uint64_t *epoch;  // the client's, which the response may advance; or NULL
     grpc_metadata_array initial;
     grpc_metadata_array trailing;

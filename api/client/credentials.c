@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // The files are stamped before they are read: one that changes meanwhile is read again next time.
+#include "api/client/client_internal.h"
 #include "api/client/link.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
 
 #include <openssl/crypto.h>
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +17,8 @@
 #include <unistd.h>
 
 static const char LC_PREFER[] = "prefer:";
+static const char LC_FILE[] = "file:";
+static const uint64_t LC_TOKEN_READ_NS = UINT64_C(1000000000);
 
 static const char *lc_given_or(const char *given, const char *variable) {
     const char *text = given != NULL ? given : secure_getenv(variable);
@@ -34,45 +40,149 @@ static void lc_stamp_files(const char *dir, struct lc_stamp out[LC_FILE_COUNT]) 
 
 // A token takes precedence over tls.crt, whose secret may be mounted only for its ca.crt.
 static enum tls_kind lc_kind(const struct lc_credentials *self) {
-    return self->token[0] != '\0' ? TLS_NONE : TLS_USER;
+    return self->has_token ? TLS_NONE : TLS_USER;
 }
 
-// Keeps the folder by a path that holds when the program changes its directory. Links stay as they
-// are, since swapping one is a way to exchange all files at once.
-static enum status lc_take_dir(struct lc_credentials *self, const char *dir, struct err *err) {
+// Returns a path that holds when the program changes its directory. Links stay as they are, since
+// swapping one is a way to exchange all files at once.
+static enum status lc_make_absolute(const char *what, const char *path, char out[PATH_MAX],
+                                    struct err *err) {
     char here[PATH_MAX] = "";
+    if (path[0] != '/' && getcwd(here, sizeof(here)) == NULL) {
+        return err_set(err, STATUS_IO, "cannot get the current directory: %s", strerror(errno));
+    }
+    const int size = snprintf(out, PATH_MAX, "%s%s%s", here, path[0] == '/' ? "" : "/", path);
+    if (size >= 0 && size < PATH_MAX) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "%s: the path is too long", what);
+}
+
+static enum status lc_take_dir(struct lc_credentials *self, const char *dir, struct err *err) {
     if (dir[0] == '\0') {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "certificates: expected a directory after prefer:");
     }
-    if (dir[0] != '/' && getcwd(here, sizeof(here)) == NULL) {
-        return err_set(err, STATUS_IO, "cannot get the current directory: %s", strerror(errno));
-    }
-    const int size =
-        snprintf(self->dir, sizeof(self->dir), "%s%s%s", here, dir[0] == '/' ? "" : "/", dir);
-    if (size < 0 || (size_t)size >= sizeof(self->dir)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "certificates: the path is too long");
-    }
+    const enum status st = lc_make_absolute("certificates", dir, self->dir, err);
+    if (st != STATUS_OK) { return st; }
     lc_stamp_files(self->dir, self->stamps);
     return tls_set_load(dir, lc_kind(self), time(NULL), &self->set, err);
 }
 
-// The error never quotes the token.
-static enum status lc_take_token(struct lc_credentials *self, const char *token, struct err *err) {
-    const size_t size = strlen(token);
-    bool good = size < sizeof(self->token);
-    for (size_t i = 0; good && i < size; i++) {
-        good = token[i] > ' ' && token[i] <= '~';
+// --- The token, which no error quotes ---
+
+static bool lc_is_token(struct slice text) {
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] <= ' ' || text.data[i] > '~') { return false; }
     }
-    if (!good) {
+    return text.size <= LC_TOKEN_SIZE_MAX;
+}
+
+static void lc_drop_token(struct lc_credentials *self) {
+    if (self->bearer != NULL) { grpc_call_credentials_release(self->bearer); }
+    if (self->token != NULL) { OPENSSL_cleanse(self->token, strlen(self->token)); }
+    mem_free(self->token);
+    self->bearer = NULL;
+    self->token = NULL;
+}
+
+static void lc_set_token(struct lc_credentials *self, struct slice token) {
+    if (self->token != NULL && slice_equal(slice_from_string(self->token), token)) { return; }
+    lc_drop_token(self);
+    self->token = memcpy(mem_alloc(token.size + 1), token.data, token.size);
+    self->renewals++;
+}
+
+static struct slice lc_trimmed(struct slice text) {
+    while (text.size > 0 && isspace(text.data[text.size - 1])) {
+        text.size--;
+    }
+    while (text.size > 0 && isspace(text.data[0])) {
+        text = slice_make(text.data + 1, text.size - 1);
+    }
+    return text;
+}
+
+static enum status lc_read_token(struct lc_credentials *self, struct err *err) {
+    self->token_read_ns = lc__now_ns();
+    FILE *file = fopen(self->token_file, "re");
+    if (file == NULL) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%s: %s", self->token_file, strerror(errno));
+    }
+    uint8_t *contents = mem_alloc(LC_TOKEN_SIZE_MAX + 1);
+    const size_t size = fread(contents, 1, LC_TOKEN_SIZE_MAX + 1, file);
+    const struct slice token = lc_trimmed(slice_make(contents, size));
+    const bool is_valid =
+        ferror(file) == 0 && size <= LC_TOKEN_SIZE_MAX && token.size > 0 && lc_is_token(token);
+    if (is_valid) { lc_set_token(self, token); }
+    OPENSSL_cleanse(contents, size);
+    mem_free(contents);
+    (void)fclose(file);
+    if (is_valid) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "%s must contain one token, in at most %d bytes",
+                   self->token_file, LC_TOKEN_SIZE_MAX);
+}
+
+static enum status lc_take_token_file(struct lc_credentials *self, const char *path,
+                                      struct err *err) {
+    char absolute[PATH_MAX];
+    const enum status st = lc_make_absolute("token file", path, absolute, err);
+    if (st != STATUS_OK) { return st; }
+    self->has_token = true;
+    self->token_file = mem_strdup(absolute);
+    return lc_read_token(self, err);
+}
+
+static enum status lc_take_token(struct lc_credentials *self, const char *given, struct err *err) {
+    const char *token = lc_given_or(given, "LIGHTCONE_TOKEN");
+    if (given != NULL && strncmp(given, LC_FILE, strlen(LC_FILE)) == 0) {
+        return lc_take_token_file(self, given + strlen(LC_FILE), err);
+    }
+    if (token[0] == '\0') {
+        const char *path = lc_given_or(given, "LIGHTCONE_TOKEN_FILE");
+        return path[0] != '\0' ? lc_take_token_file(self, path, err) : STATUS_OK;
+    }
+    if (!lc_is_token(slice_from_string(token))) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "the token contains a space, newline or other invalid character, or is "
                        "longer than %d bytes",
-                       LC_TOKEN_SIZE - 1);
+                       LC_TOKEN_SIZE_MAX);
     }
-    memcpy(self->token, token, size + 1);
+    self->has_token = true;
+    lc_set_token(self, slice_from_string(token));
     return STATUS_OK;
 }
+
+void lc__credentials_reread_token(struct lc_credentials *self) {
+    if (self->token_file == NULL) { return; }
+    (void)pthread_mutex_lock(&self->mu);
+    (void)lc_read_token(self, NULL);
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
+static void lc_reread_if_due(struct lc_credentials *self, uint64_t now_ns) {
+    if (now_ns >= self->token_read_ns + LC_TOKEN_READ_NS) { lc__credentials_reread_token(self); }
+}
+
+bool lc__credentials_have_newer_token(struct lc_credentials *self, const struct lc_ending *call,
+                                      uint64_t now_ns) {
+    if (self->token_file == NULL) { return false; }
+    lc_reread_if_due(self, now_ns);
+    return call->certificate != self->certificate + self->renewals;
+}
+
+uint32_t lc__credentials_attach_token(struct lc_credentials *self, grpc_call *call) {
+    lc_reread_if_due(self, lc__now_ns());
+    (void)pthread_mutex_lock(&self->mu);
+    if (self->bearer == NULL) {
+        self->bearer = grpc_access_token_credentials_create(self->token, NULL);
+    }
+    const grpc_call_error error = grpc_call_set_credentials(call, self->bearer);
+    ASSERT(error == GRPC_CALL_OK);
+    const uint32_t renewals = self->renewals;
+    (void)pthread_mutex_unlock(&self->mu);
+    return renewals;
+}
+
+// --- All credentials ---
 
 enum status lc__credentials_init(struct lc_credentials *self, const char *certs, const char *token,
                                  struct err *err) {
@@ -86,7 +196,7 @@ enum status lc__credentials_init(struct lc_credentials *self, const char *certs,
     }
     if (dir[0] == '\0') { return STATUS_OK; }
     self->prefer = strncmp(dir, LC_PREFER, strlen(LC_PREFER)) == 0;
-    const enum status st = lc_take_token(self, lc_given_or(token, "LIGHTCONE_TOKEN"), err);
+    const enum status st = lc_take_token(self, token, err);
     if (st != STATUS_OK) { return st; }
     return lc_take_dir(self, self->prefer ? dir + strlen(LC_PREFER) : dir, err);
 }
@@ -94,7 +204,8 @@ enum status lc__credentials_init(struct lc_credentials *self, const char *certs,
 void lc__credentials_deinit(struct lc_credentials *self) {
     tls_set_unref(self->set);
     lc__cluster_release(self->cluster);
-    OPENSSL_cleanse(self->token, sizeof(self->token));
+    lc_drop_token(self);
+    mem_free(self->token_file);
     (void)pthread_mutex_destroy(&self->mu);
 }
 

@@ -24,7 +24,7 @@ static const uint64_t SOON_NS = UINT64_C(100000000);
 static const uint64_t REJECTED_NS = UINT64_C(1000000000);  // a proxy may choose another node
 
 static void start(struct lc_greeting *self, enum step step, grpc_channel *channel,
-                  struct lc_credentials *credentials) {
+                  struct lc_credentials *credentials, bool sends_token) {
     static const char *const paths[] = {
         [HELLO] = "/lightcone.v1.Data/Hello", [RELEASE] = "/lightcone.v1.Admin/ClusterStatus"};
     const uint64_t timeout_ns = step == HELLO || self->serving ? TIMEOUT_NS : STARTUP_TIMEOUT_NS;
@@ -34,6 +34,7 @@ static void start(struct lc_greeting *self, enum step step, grpc_channel *channe
     self->call = grpc_channel_create_call(channel, NULL, 0, self->cq,
                                           grpc_slice_from_static_string(paths[step]), NULL,
                                           lc__timespec(lc__now_ns() + timeout_ns), NULL);
+    if (sends_token) { (void)lc__credentials_attach_token(credentials, self->call); }
     lc__cluster_open(credentials, &self->ending);
     const grpc_call_error error =
         grpc_call_start_batch(self->call, LC_UNARY_OPS(self), LC_UNARY_OP_COUNT, self, NULL);
@@ -151,7 +152,7 @@ bool lc__greeting_rejects(const struct lc_greeting *self) {
 }
 
 bool lc__greeting_poll(struct lc_greeting *self, grpc_channel *channel,
-                       struct lc_credentials *credentials) {
+                       struct lc_credentials *credentials, bool sends_token) {
     if (self->call == NULL) {
         if (self->again_ns == UINT64_MAX || lc__now_ns() < self->again_ns) { return false; }
         // A rejected node stays rejected while it is asked again.
@@ -160,13 +161,13 @@ bool lc__greeting_poll(struct lc_greeting *self, grpc_channel *channel,
                                      .refusal = self->refusal,
                                      .began_ns = lc__now_ns(),
                                      .again_ns = UINT64_MAX};
-        start(self, HELLO, channel, credentials);
+        start(self, HELLO, channel, credentials, sends_token);
     }
     if (!has_ended(self, 0)) { return false; }
     const enum lc_verdict verdict = evaluate(self, credentials);
     release(self);
     if (verdict == LC_VERDICT_PENDING) {
-        start(self, RELEASE, channel, credentials);
+        start(self, RELEASE, channel, credentials, sends_token);
         return false;
     }
     self->verdict = verdict;

@@ -51,7 +51,8 @@ NODISCARD enum status lc_connect(const struct lc_config *config, struct lc_clien
 // Connects with TLS. `certs` is a folder with ca.crt and, unless the token names the user,
 // client.crt and client.key; new connections use the files as they are then. "prefer:DIR" speaks
 // plain text, without the token, to nodes that speak no TLS yet. NULL stands for $LIGHTCONE_CERTS
-// and $LIGHTCONE_TOKEN, "" for none.
+// and $LIGHTCONE_TOKEN, "" for none. The token "file:PATH" (default: $LIGHTCONE_TOKEN_FILE) is read
+// from that file, and reread as it is renewed.
 // UNAUTHENTICATED, here and from any request: TLS fails at every node, or the user is not known.
 // PERMISSION_DENIED: the user lacks a grant. Both are final, and the message names the cause.
 NODISCARD enum status lc_connect_tls(const struct lc_config *config, const char *certs,

@@ -121,15 +121,12 @@ static grpc_channel_credentials *lc_channel_credentials(const struct lc_link *se
     const struct tls_set *set = self->set;
     grpc_ssl_pem_key_cert_pair pair = {set->key_pem, set->certificate_pem};
     const bool named = set->certificate_pem != NULL;
-    grpc_channel_credentials *tls =
-        grpc_ssl_credentials_create_ex(set->ca_pem, named ? &pair : NULL, NULL, NULL);
-    if (named || self->credentials->token[0] == '\0') { return tls; }
-    grpc_call_credentials *token =
-        grpc_access_token_credentials_create(self->credentials->token, NULL);
-    grpc_channel_credentials *both = grpc_composite_channel_credentials_create(tls, token, NULL);
-    grpc_call_credentials_release(token);
-    grpc_channel_credentials_release(tls);
-    return both;
+    return grpc_ssl_credentials_create_ex(set->ca_pem, named ? &pair : NULL, NULL, NULL);
+}
+
+// The token belongs to each call, so renewing it needs no new connection.
+static bool lc_sends_token(const struct lc_link *self) {
+    return self->credentials->has_token && !self->plain && self->set->certificate_pem == NULL;
 }
 
 static size_t lc_arg_int(grpc_arg *args, size_t count, const char *key, int value) {
@@ -290,7 +287,7 @@ static void lc_note_health(struct lc_link *self, bool serving) {
 // Returns the state of a link whose channel is READY.
 static grpc_connectivity_state lc_greet(struct lc_link *self) {
     struct lc_greeting *greeting = &self->greeting;
-    if (lc__greeting_poll(greeting, self->channel, self->credentials)) {
+    if (lc__greeting_poll(greeting, self->channel, self->credentials, lc_sends_token(self))) {
         self->node = greeting->node;
         self->health = LC_SILENT;
         if (greeting->verdict == LC_VERDICT_OURS) { lc_note_health(self, greeting->serving); }
@@ -459,9 +456,12 @@ enum lc_reach lc__link_wait(struct lc_link *self, uint64_t until_ns) {
 }
 
 // Mutex held.
-static void lc_prepare(const struct lc_link *self, struct lc_ending *ending) {
-    ending->certificate = self->certificate;
-    lc__cluster_open(self->credentials, ending);
+static void lc_prepare(const struct lc_link *self, grpc_call *call, struct lc_ending *ending) {
+    struct lc_credentials *credentials = self->credentials;
+    ending->certificate =
+        self->certificate + (lc_sends_token(self) ? lc__credentials_attach_token(credentials, call)
+                                                  : credentials->renewals);
+    lc__cluster_open(credentials, ending);
 }
 
 // Cancels a call unless the connection has been greeted. Does not continue the greeting, which
@@ -488,7 +488,7 @@ grpc_call *lc__link_call(struct lc_link *self, const char *path, grpc_completion
     (void)pthread_mutex_lock(&self->mu);
     grpc_call *call = grpc_channel_create_call(self->channel, NULL, 0, cq, method, NULL,
                                                lc__timespec(deadline_ns), NULL);
-    lc_prepare(self, ending);
+    lc_prepare(self, call, ending);
     lc_guard(self, call, deadline_ns);
     (void)pthread_mutex_unlock(&self->mu);
     grpc_slice_unref(method);
@@ -503,7 +503,7 @@ grpc_call *lc__link_route(struct lc_link *self, enum lc_route route, grpc_comple
     if (!guarded) { (void)lc_poll_channel(self, true); }
     grpc_call *call = grpc_channel_create_registered_call(
         self->channel, NULL, 0, cq, self->handles[route], lc__timespec(deadline_ns), NULL);
-    lc_prepare(self, ending);
+    lc_prepare(self, call, ending);
     if (guarded) { lc_guard(self, call, deadline_ns); }
     (void)pthread_mutex_unlock(&self->mu);
     return call;

@@ -10,6 +10,7 @@
 #include "dataplane/tls/tls_set.h"
 
 #include <grpc/grpc.h>
+#include <grpc/grpc_security.h>
 
 #include <limits.h>
 #include <pthread.h>
@@ -38,10 +39,10 @@ void lc__cluster_open(struct lc_credentials *credentials, struct lc_ending *endi
 
 // --- Certificates and token ---
 // Invariants: with a folder there is always a checked set; files that fail the check are ignored.
-// Ownership:  owns its copies of both texts, and a reference to the latest set.
-// Thread:     any; `mu` guards `set`, `stamps` and `rejected_s`.
+// Ownership:  owns the token, and a reference to the latest set.
+// Thread:     any; `mu` guards the fields that follow it.
 
-enum { LC_TOKEN_SIZE = 256, LC_FILE_COUNT = 7 };
+enum { LC_TOKEN_SIZE_MAX = 15 << 10, LC_FILE_COUNT = 7 };  // A node accepts 16 KiB of headers.
 
 // Changes whenever a file does.
 struct lc_stamp {
@@ -53,7 +54,8 @@ struct lc_stamp {
 struct lc_credentials {
     char dir[PATH_MAX];  // empty = plain text
     bool prefer;         // use plaintext if a node has no TLS
-    char token[LC_TOKEN_SIZE];
+    bool has_token;
+    char *token_file;  // NULL = none
     struct lc_cluster *cluster;
     _Atomic uint64_t epoch;  // not shared with the cluster, so that a new client outlives a reset
     pthread_mutex_t mu;
@@ -61,6 +63,10 @@ struct lc_credentials {
     struct lc_stamp stamps[LC_FILE_COUNT];
     int64_t rejected_s;       // when the files with these stamps last failed the check, or 0
     atomic_uint certificate;  // counts the client certificates so far, from 1
+    char *token;
+    grpc_call_credentials *bearer;   // of `token`; made on first use, when gRPC is running
+    _Atomic uint64_t token_read_ns;  // like `renewals`, it may be read without the mutex
+    atomic_uint renewals;            // counts the changes of the token
 };
 
 // Takes certs and token as lc_connect_tls does. Call lc__credentials_deinit after a failure, too.
@@ -70,6 +76,13 @@ void lc__credentials_deinit(struct lc_credentials *self);
 // Returns a reference to the latest good set, after reading files that have changed. NULL without
 // a folder. Also sets the number of its certificate.
 struct tls_set *lc__credentials_set(struct lc_credentials *self, uint32_t *out_certificate);
+// Rereads the token file, if there is one. One that is unusable is being replaced, and is ignored.
+void lc__credentials_reread_token(struct lc_credentials *self);
+// Returns whether the token file has been renewed since this call was made. Rereads it when due.
+bool lc__credentials_have_newer_token(struct lc_credentials *self, const struct lc_ending *call,
+                                      uint64_t now_ns);
+// Attaches the latest token to a call over TLS that has not started. Returns its `renewals`.
+uint32_t lc__credentials_attach_token(struct lc_credentials *self, grpc_call *call);
 
 // --- Resolving a DNS name to all its addresses, on a detached thread ---
 // Invariants: a lookup that is abandoned frees itself when the resolver returns.
@@ -151,7 +164,7 @@ struct lc_greeting {
 
 // Starts or continues the greeting on a READY channel. Returns true when it has a new verdict.
 bool lc__greeting_poll(struct lc_greeting *self, grpc_channel *channel,
-                       struct lc_credentials *credentials);
+                       struct lc_credentials *credentials, bool sends_token);
 void lc__greeting_reset(struct lc_greeting *self);
 // Returns whether the verdict is FOREIGN or UNSUPPORTED.
 bool lc__greeting_rejects(const struct lc_greeting *self);

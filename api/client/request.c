@@ -14,6 +14,7 @@
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "api/client/stale.h"
+#include "api/client/stream.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -176,6 +177,12 @@ static void lc_attempt(struct lc_request *request, uint64_t now_ns) {
     lc__failover_start(self, now_ns);
     self->stats.sent++;
     if (request->attempts > 1) { self->stats.retries++; }
+    struct lc_stream *stream = node->stream;
+    // Until a stream with an old token has drained and ended, requests take calls of their own.
+    if (stream != NULL &&
+        lc__credentials_have_newer_token(&self->credentials, &stream->ending, now_ns)) {
+        stream->has_old_token = request->by_unary = true;
+    }
     if (self->mode == LC_BATCH && !request->by_unary) {
         lc__stream_send(node, request);
     } else if (lc__link_state(node->link, true) == GRPC_CHANNEL_READY) {

@@ -4,6 +4,8 @@
 //
 //   current --large, old, idle, or a guest gave up--> retired --no guests--> closed --> over
 //
+// A stream also counts as old once its token has been renewed.
+//
 // Only the client's thread frees a stream. Callers block, so each holds at most one item and one
 // reply. The items that abandon transactions are bounded by what a stream accepts before retiring.
 #include "api/client/failover.h"
@@ -277,7 +279,9 @@ static struct lc_shared *stream_for(struct lc_node *node, uint64_t now_ns) {
         now_ns < node->shares_at_ns || node->client->closing) {
         return NULL;
     }
-    if (node->shared != NULL && now_ns < node->shared->opened_ns + AGE_NS_MAX) {
+    if (node->shared != NULL && now_ns < node->shared->opened_ns + AGE_NS_MAX &&
+        !lc__credentials_have_newer_token(&node->client->credentials, &node->shared->stream->ending,
+                                          now_ns)) {
         return node->shared;
     }
     struct lc_shared *self = node->shared = mem_alloc(sizeof(*self));

@@ -16,13 +16,14 @@ void lc__stale_note_failure(struct lc_client *client, enum status st) {
     if (st == STATUS_NOT_FOUND) { lc__stale_forget_names(client); }
     if (st == STATUS_UNAUTHENTICATED) {
         tls_set_unref(lc__credentials_set(&client->credentials, &(uint32_t){0}));
+        lc__credentials_reread_token(&client->credentials);
     }
 }
 
 struct lc_error lc__stale_review(struct lc_client *client, struct lc_error error) {
     lc__stale_note_failure(client, error.status);
     if (error.status == STATUS_UNAUTHENTICATED && error.certificate != 0 &&
-        error.certificate != client->credentials.certificate) {
+        error.certificate != client->credentials.certificate + client->credentials.renewals) {
         error.status = STATUS_UNAVAILABLE;
         error.action = PROTO_ACTION_SAME_NODE;
     }

@@ -225,10 +225,23 @@ void lc__stream_half_close(struct lc_stream *stream) {
     lc__start_cancelled(self);
 }
 
+// Mutex held, and given up while the batch starts.
+static void lc_close_if_drained(struct lc_stream *stream) {
+    if (stream->is_closed || stream->writing || stream->ended) { return; }
+    for (const struct lc_request *it = stream->node->sent; it != NULL; it = it->next) {
+        if (!it->by_unary) { return; }
+    }
+    stream->is_closed = true;
+    lc__stream_half_close(stream);
+}
+
 // True when the node had something to send. The mutex is held, and given up while a batch starts.
 static bool lc_node_flush(struct lc_node *node) {
     struct lc_client *self = node->client;
     if (node->has_parked && lc_connected(node)) { lc__requests_unpark(node); }
+    if (node->pending_count == 0 && node->stream != NULL && node->stream->has_old_token) {
+        lc_close_if_drained(node->stream);
+    }
     if (node->pending_count == 0 ||
         (node->stream != NULL && (node->stream->writing || node->stream->ended))) {
         return false;
@@ -382,6 +395,10 @@ static void lc_stream_over(struct lc_stream *stream) {
     const bool unread = stream->refused && !stream->lossy && lc__was_told(&stream->ending);
     if (stream->shared != NULL) {
         lc__shared_over(stream->shared, unread);
+        return;
+    }
+    if (stream->is_closed && stream->ending.code == GRPC_STATUS_OK) {
+        node->stream = NULL;
         return;
     }
     // A proxy's limit applies to the whole stream, so only a call of its own tells about a request.

@@ -51,6 +51,8 @@ struct lc_stream {
     bool writing;
     bool metadata_sent;
     bool ended;
+    bool has_old_token;    // it takes no more requests
+    bool is_closed;        // half-closed for that reason, after its last reply
     bool refused;          // the node has refused the caller, or is overloaded
     bool lossy;            // a batch has failed, upon which the core may drop replies
     uint64_t period_ns;    // when the current measurement of the link's speed began

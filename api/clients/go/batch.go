@@ -164,7 +164,7 @@ func (b *batch) ask(ctx context.Context, request item, response proto.Message) *
 	if it.field != fieldError || proto.Unmarshal(it.data, detail) != nil {
 		return malformed(c)
 	}
-	err := fromDetail(detail, c.address)
+	err := c.review(fromDetail(detail, c.address))
 	if field >= fieldScan && err.Status == ErrInvalidArgument && err.Field == "request" { // a node behind a proxy does not accept such items
 		c.unbatched.Store(true)
 		return err.then(pb.Action_ACTION_SAME_NODE)

@@ -35,12 +35,13 @@ type endpoint struct {
 // that Hello has not identified.
 type conn struct {
 	endpoint
-	grpc   *grpc.ClientConn
-	socket *socket
-	config *tls.Config // nil for plaintext
-	token  string
-	region string
-	rtt    time.Duration // of the first Hello; 0 until it has returned
+	grpc        *grpc.ClientConn
+	socket      *socket
+	config      *tls.Config // nil for plaintext
+	token       string
+	credentials *credentials // the pool's
+	region      string
+	rtt         time.Duration // of the first Hello; 0 until it has returned
 
 	ctx    context.Context // ends when the connection is closed
 	cancel context.CancelFunc
@@ -93,6 +94,14 @@ func (c *conn) close(reason string) {
 
 func (c *conn) usable() bool { return !c.stale.Load() && !c.socket.broken.Load() }
 
+// review makes the refusal of the connection's token retryable, if its file has a new one.
+func (c *conn) review(err *Error) *Error {
+	if err.Status == ErrUnauthenticated && !err.retryable() && c.token != "" && c.token != c.credentials.currentToken(0) {
+		return err.then(pb.Action_ACTION_SAME_NODE)
+	}
+	return err
+}
+
 // busy reports whether the connection is working off a backlog, behind which a response may be queued.
 func (c *conn) busy() bool { return now()-c.busyAt.get() < time.Second }
 
@@ -116,7 +125,7 @@ func (p *pool) connect(ctx context.Context, at endpoint, config *tls.Config, tok
 	if now()-began < nearbyDial {
 		options = append(options, grpc.WithInitialWindowSize(nearbyWindow), grpc.WithInitialConnWindowSize(responseBytesMax))
 	}
-	c := &conn{endpoint: at, socket: &socket{Conn: raw}, config: config, token: token}
+	c := &conn{endpoint: at, socket: &socket{Conn: raw}, config: config, token: token, credentials: p.credentials}
 	transport, authority := net.Conn(c.socket), at.name
 	if config != nil {
 		secure := tls.Client(c.socket, config)
@@ -207,7 +216,7 @@ func (p *pool) dial(ctx context.Context, at endpoint) (*conn, *pb.HelloResponse,
 	defer cancel()
 	config, token := p.credentials.current(0), ""
 	if config != nil && config.GetClientCertificate == nil {
-		token = p.credentials.token
+		token = p.credentials.currentToken(0)
 	}
 	c, hello, err := p.connect(ctx, at, config, token)
 	if err == nil || err.Status != ErrUnavailable || err.detail != nil || err.Reason != "" {

@@ -15,26 +15,31 @@ import (
 	"time"
 )
 
-const nodeName = "node.lightcone" // in every node's certificate, whatever its address
+const (
+	nodeName     = "node.lightcone" // in every node's certificate, whatever its address
+	tokenFileMax = 15 << 10         // A node accepts 16 KiB of headers.
+)
 
-// credentials is a certificate directory, whose files may change, and a token.
+// credentials is a certificate directory and a token, whose files may change.
 type credentials struct {
-	dir, token  string
-	allowsPlain bool
+	dir, tokenFile string
+	allowsPlain    bool
 
-	mu      sync.Mutex
-	files   [][]byte // the CAs, then optionally a certificate and its key
-	config  *tls.Config
-	checked time.Time
-	inDate  bool // the certificate was valid when loaded; if not, the clock may be wrong
+	mu        sync.Mutex
+	token     string
+	tokenRead time.Time
+	files     [][]byte // the CAs, then optionally a certificate and its key
+	config    *tls.Config
+	checked   time.Time
+	inDate    bool // the certificate was valid when loaded; if not, the clock may be wrong
 }
 
-func newCredentials(certs, token string) (*credentials, *Error) {
+func newCredentials(certs, token, tokenFile string) (*credentials, *Error) {
 	dir := strings.TrimPrefix(certs, "prefer:")
 	if dir == "" {
 		return nil, invalid("expected a directory after prefer:")
 	}
-	if strings.IndexFunc(token, func(r rune) bool { return r < '!' || r > '~' }) >= 0 {
+	if !isToken(token) {
 		return nil, invalid("the token contains a space, newline or other invalid character")
 	}
 	absolute, err := filepath.Abs(dir)
@@ -42,7 +47,47 @@ func newCredentials(certs, token string) (*credentials, *Error) {
 		return nil, wrap(ErrInvalidArgument, err)
 	}
 	c := &credentials{dir: absolute, token: token, allowsPlain: dir != certs}
+	if tokenFile != "" {
+		if c.tokenFile, err = filepath.Abs(tokenFile); err != nil {
+			return nil, wrap(ErrInvalidArgument, err)
+		}
+		if err := c.loadToken(); err != nil {
+			return nil, err
+		}
+	}
 	return c, c.load()
+}
+
+func isToken(text string) bool {
+	return strings.IndexFunc(text, func(r rune) bool { return r < '!' || r > '~' }) < 0
+}
+
+// loadToken changes nothing unless the file contains a token.
+func (c *credentials) loadToken() *Error {
+	content, err := os.ReadFile(c.tokenFile)
+	if err != nil {
+		return wrap(ErrInvalidArgument, err)
+	}
+	token := strings.TrimSpace(string(content))
+	if len(content) > tokenFileMax || token == "" || !isToken(token) {
+		return invalid("%s must contain one token, in at most %d bytes", c.tokenFile, tokenFileMax)
+	}
+	c.token = token
+	return nil
+}
+
+// currentToken returns the latest token, or "" if there is none.
+func (c *credentials) currentToken(maxAge time.Duration) string {
+	if c == nil {
+		return ""
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.tokenFile != "" && time.Since(c.tokenRead) >= maxAge {
+		c.tokenRead = time.Now()
+		_ = c.loadToken() // An unusable file is being replaced.
+	}
+	return c.token
 }
 
 func (c *credentials) names() []string {

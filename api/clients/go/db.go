@@ -52,6 +52,7 @@ type Option func(*settings)
 type settings struct {
 	timeout      time.Duration
 	certs, token string
+	tokenFile    string
 	logf         func(format string, args ...any)
 }
 
@@ -66,6 +67,10 @@ func WithCerts(dir string) Option { return func(s *settings) { s.certs = dir } }
 // WithToken sets the access token, overriding $LIGHTCONE_TOKEN. It is sent only over TLS, and only
 // if there is no client certificate.
 func WithToken(token string) Option { return func(s *settings) { s.token = token } }
+
+// WithTokenFile is like WithToken for a token in a file, which is reread as the token is renewed.
+// It overrides $LIGHTCONE_TOKEN and $LIGHTCONE_TOKEN_FILE.
+func WithTokenFile(path string) Option { return func(s *settings) { s.tokenFile = path } }
 
 // WithLogger sends warnings to logf instead of log.Printf. It must be safe for concurrent use.
 func WithLogger(logf func(format string, args ...any)) Option {
@@ -109,11 +114,20 @@ func Open(url string, options ...Option) (*DB, error) {
 		return nil, invalid("LIGHTCONE_BATCH must be auto, always or never, not %q", batching)
 	}
 	p := &pool{names: t.addresses, lookup: net.DefaultResolver.LookupHost, cluster: new(atomic.Pointer[string]), epoch: new(atomic.Uint64)}
+	token, tokenFile := s.token, s.tokenFile
+	if token != "" && tokenFile != "" {
+		return nil, invalid("expected either WithToken or WithTokenFile, but got both")
+	}
+	if token == "" && tokenFile == "" {
+		if token = os.Getenv("LIGHTCONE_TOKEN"); token == "" {
+			tokenFile = os.Getenv("LIGHTCONE_TOKEN_FILE")
+		}
+	}
 	if certs := firstOf(s.certs, t.certs, os.Getenv("LIGHTCONE_CERTS")); certs != "" && certs != "off" {
-		if p.credentials, err = newCredentials(certs, firstOf(s.token, os.Getenv("LIGHTCONE_TOKEN"))); err != nil {
+		if p.credentials, err = newCredentials(certs, token, tokenFile); err != nil {
 			return nil, err
 		}
-	} else if s.token != "" {
+	} else if s.token != "" || s.tokenFile != "" {
 		return nil, invalid("a token requires TLS: specify a directory that contains ca.crt")
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())

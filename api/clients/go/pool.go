@@ -116,13 +116,13 @@ func (p *pool) identify(address string, id []byte) *Error {
 // take returns the current connection, which the caller must release.
 func (p *pool) take(ctx context.Context, deadline time.Time) (*conn, *Error) {
 	for {
-		config := p.credentials.current(time.Second)
+		config, token := p.credentials.current(time.Second), p.credentials.currentToken(time.Second)
 		p.mu.Lock()
 		if p.ctx.Err() != nil {
 			p.mu.Unlock()
 			return nil, errClosed()
 		}
-		if c := p.current; c != nil && c.usable() && (c.config == nil || c.config == config) {
+		if c := p.current; c != nil && c.usable() && (c.config == nil || c.config == config) && (c.token == "" || c.token == token) {
 			c.users++
 			p.considerMove(c)
 			p.mu.Unlock()

@@ -257,7 +257,7 @@ func (t *Txn) exchange(ctx context.Context, last *pb.TransactRequest) (response 
 		requests = requests[len(responses):]
 		for _, response = range responses {
 			if response.GetError() != nil {
-				err = fromDetail(response.GetError(), c.conn.address)
+				err = c.conn.review(fromDetail(response.GetError(), c.conn.address))
 			}
 			if token := append(response.GetBegun().GetRetry(), response.GetError().GetRetry()...); len(token) > 0 {
 				t.retry = token

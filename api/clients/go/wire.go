@@ -139,7 +139,7 @@ func (s *stream) watch(l *limits) (stop func()) {
 }
 
 func (s *stream) failure(err error, trailer metadata.MD) *Error {
-	e := fromRPC(err, trailer, s.conn.address)
+	e := s.conn.review(fromRPC(err, trailer, s.conn.address))
 	if e.detail != nil || !e.inDoubt() {
 		return e
 	}

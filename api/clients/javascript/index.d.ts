@@ -270,6 +270,8 @@ export interface ConnectOptions {
   certs?: string;
   /** Authenticates the user if the directory has only ca.crt. Default: $LIGHTCONE_TOKEN. */
   token?: string;
+  /** A file that contains the token instead, and is reread as the token is renewed. Default: $LIGHTCONE_TOKEN_FILE. */
+  tokenFile?: string;
 }
 
 /** Opens `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR]` (default: $LIGHTCONE_URL). Connects on first use. */

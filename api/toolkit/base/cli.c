@@ -139,8 +139,8 @@ static bool is_foreign(const char *message) {
 static const char *hint_of(const struct cli_error *error) {
     if (is_foreign(error->message)) { return error->hint; }
     if (error->status == STATUS_UNAUTHENTICATED) {
-        return "check --certs or LIGHTCONE_CERTS, and LIGHTCONE_TOKEN: lightcone cert show DIR; "
-               "lightcone whoami";
+        return "check --certs or LIGHTCONE_CERTS, and LIGHTCONE_TOKEN or LIGHTCONE_TOKEN_FILE: "
+               "lightcone cert show DIR; lightcone whoami";
     }
     if (error->status == STATUS_PERMISSION_DENIED) {
         return "lightcone whoami shows your grants; an admin can add one with lightcone grant add";

@@ -40,7 +40,8 @@ static char **child_environment(void) {
     for (size_t i = 0, at = 0; i < count; i++) {
         const struct slice variable = slice_from_string(environ[i]);
         if (!slice_has_prefix(variable, SLICE_LITERAL("AWS_ENDPOINT_URL=")) &&
-            !slice_has_prefix(variable, SLICE_LITERAL("LIGHTCONE_TOKEN="))) {
+            !slice_has_prefix(variable, SLICE_LITERAL("LIGHTCONE_TOKEN=")) &&
+            !slice_has_prefix(variable, SLICE_LITERAL("LIGHTCONE_TOKEN_FILE="))) {
             kept[at++] = environ[i];
         }
     }

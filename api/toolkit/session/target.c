@@ -69,8 +69,9 @@ static void consider_dev_cluster(struct target *self) {
     if (self->certs == NULL && variable("LIGHTCONE_CERTS") == NULL &&
         dev_cluster_load(&cluster, dir, NULL) == STATUS_OK && cluster.secure) {
         // With a token, the user is the token's and not root.
-        dev_cluster_certs(&cluster, variable("LIGHTCONE_TOKEN") != NULL ? "" : DEV_ROOT,
-                          self->dev_certs);
+        const bool has_token =
+            variable("LIGHTCONE_TOKEN") != NULL || variable("LIGHTCONE_TOKEN_FILE") != NULL;
+        dev_cluster_certs(&cluster, has_token ? "" : DEV_ROOT, self->dev_certs);
         self->certs = self->dev_certs;
     }
 }

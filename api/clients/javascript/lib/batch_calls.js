@@ -22,16 +22,16 @@ function unary(stream, method, request, options) {
 }
 
 function responseOf(reply, kind, link) {
-  if (reply.error) throw kind === 'read' || kind === 'commit' ? fromDetail(reply.error, link.address) : rejection(link, reply.error);
+  if (reply.error) throw kind === 'read' || kind === 'commit' ? fromDetail(reply.error, link) : rejection(link, reply.error);
   if (kind !== 'commit') warn.fromNode(reply[kind]);
   return reply[kind];
 }
 
 // Behind a proxy, the stream may have reached a node that accepts only reads and commits as items.
 function rejection(link, detail) {
-  if (detail.status !== 'INVALID_ARGUMENT' || detail.field !== 'request') return fromDetail(detail, link.address);
+  if (detail.status !== 'INVALID_ARGUMENT' || detail.field !== 'request') return fromDetail(detail, link);
   link.batcher.stop();
-  return fromDetail({ ...detail, status: 'UNAVAILABLE', action: 'ACTION_SAME_NODE' }, link.address);
+  return fromDetail({ ...detail, status: 'UNAVAILABLE', action: 'ACTION_SAME_NODE' }, link);
 }
 
 class FirstPage {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the client trusts and shows: a folder of certificates, whose files may change, and a token.
+// What the client trusts and shows: a folder of certificates and a token, whose files may change.
 'use strict';
 const { X509Certificate, createPrivateKey } = require('node:crypto');
 const fs = require('node:fs');
@@ -11,21 +11,30 @@ const { InvalidArgument } = require('./errors.js');
 
 const HOST = 'node.lightcone'; // Every node's certificate has this name, whatever its address.
 const LOOK_EVERY_MS = 1000;
+const TOKEN_FILE_MAX = 15 << 10; // A node accepts 16 KiB of headers.
 const TRUSTED_FOR_SERVERS = Buffer.from('300c300a06082b06010505070301', 'hex'); // OpenSSL's trust settings in DER: serverAuth
 const TLS13_KEYS = ['rsa', 'rsa-pss', 'ed25519', 'ed448', 'prime256v1', 'secp384r1', 'secp521r1'];
+
+function readText(file) {
+  try {
+    return fs.readFileSync(file, 'latin1');
+  } catch (cause) {
+    throw new InvalidArgument(`${file}: ${getSystemErrorMap().get(cause.errno)?.[1] ?? cause.message}`, { cause });
+  }
+}
+
+function readToken(file) {
+  const text = readText(file);
+  if (text.length > TOKEN_FILE_MAX || !/^[!-~]+$/.test(text.trim())) throw new InvalidArgument(`${file} must contain one token, in at most ${TOKEN_FILE_MAX} bytes`);
+  return text.trim();
+}
 
 // Returns ca.crt, and after it the certificate and its key if the folder has them.
 // A token takes precedence over tls.crt, whose secret may be mounted only for its ca.crt.
 function read(folder, hasToken) {
   const pairs = ['client', 'node', ...hasToken ? [] : ['tls']].map((stem) => [`${stem}.crt`, `${stem}.key`]);
   const names = ['ca.crt', ...pairs.find((pair) => pair.some((name) => fs.existsSync(path.join(folder, name)))) ?? []];
-  return names.map((name) => path.join(folder, name)).map((file) => {
-    try {
-      return { file, text: fs.readFileSync(file, 'latin1') };
-    } catch (cause) {
-      throw new InvalidArgument(`${file}: ${getSystemErrorMap().get(cause.errno)?.[1] ?? cause.message}`, { cause });
-    }
-  });
+  return names.map((name) => path.join(folder, name)).map((file) => ({ file, text: readText(file) }));
 }
 
 // Returns the CAs to trust. Those whose issuers are missing come first, marked as trust anchors, whose expiry OpenSSL does not check.
@@ -76,19 +85,32 @@ function check(folder, contents) {
 
 class Credentials {
   #token; // private, so that printing an object does not show it
+  #tokenFile;
+  #tokenReadAt = performance.now();
   #files;
   #looked = performance.now();
 
-  constructor(certs, token) {
+  constructor(certs, token, tokenFile) {
     this.allowsPlain = certs.startsWith('prefer:');
     if (certs === 'prefer:') throw new InvalidArgument('expected a directory after prefer:');
     if (!/^[!-~]*$/.test(token)) throw new InvalidArgument('the token contains a space, newline or other invalid character');
-    this.#token = token;
+    this.#tokenFile = tokenFile && path.resolve(tokenFile);
+    this.#token = tokenFile ? readToken(this.#tokenFile) : token;
     const folder = path.resolve(certs.replace(/^prefer:/, '')); // Links stay: swapping one exchanges all files at once.
-    this.#files = check(folder, read(folder, Boolean(token)));
+    this.#files = check(folder, read(folder, Boolean(this.#token)));
   }
 
-  get token() {
+  // Returns the token for a connection that uses these files, or ''. A token file that is unusable is being replaced.
+  token(files, atOnce) {
+    if (!files || files.hasPair) return '';
+    if (this.#tokenFile && (atOnce || performance.now() - this.#tokenReadAt >= LOOK_EVERY_MS)) {
+      this.#tokenReadAt = performance.now();
+      try {
+        this.#token = readToken(this.#tokenFile);
+      } catch (error) {
+        if (!(error instanceof InvalidArgument)) throw error;
+      }
+    }
     return this.#token;
   }
 
@@ -111,12 +133,17 @@ class Credentials {
 }
 
 // Takes from the environment what the caller has not given. Returns nothing for plain connections.
-function choose(given, token) {
+function choose(given, token, tokenFile) {
   if ([given, token].some((value) => typeof (value ?? '') !== 'string')) throw new TypeError('certs and token must be strings');
+  if (typeof (tokenFile ?? '') !== 'string') throw new TypeError('tokenFile must be a string');
+  if (token && tokenFile) throw new InvalidArgument('expected either token or tokenFile, but got both');
   const setting = given || process.env.LIGHTCONE_CERTS;
   const certs = setting === 'off' ? undefined : setting;
-  if (token && !certs) throw new InvalidArgument('a token requires TLS: specify a directory that contains ca.crt');
-  return certs ? new Credentials(certs, token || process.env.LIGHTCONE_TOKEN || '') : undefined;
+  if ((token || tokenFile) && !certs) throw new InvalidArgument('a token requires TLS: specify a directory that contains ca.crt');
+  if (!certs) return undefined;
+  if (tokenFile) return new Credentials(certs, '', tokenFile);
+  const fixed = token || process.env.LIGHTCONE_TOKEN;
+  return fixed ? new Credentials(certs, fixed) : new Credentials(certs, '', process.env.LIGHTCONE_TOKEN_FILE);
 }
 
 module.exports = { HOST, choose };

@@ -361,9 +361,9 @@ class Database {
 }
 
 async function connect(url = process.env.LIGHTCONE_URL, ...rest) {
-  const { timeoutMs = 30000, certs, token } = checkCallOptions(optionsOf('connect', rest, ['timeoutMs', 'certs', 'token']));
+  const { timeoutMs = 30000, certs, token, tokenFile } = checkCallOptions(optionsOf('connect', rest, ['timeoutMs', 'certs', 'token', 'tokenFile']));
   const { addresses, keyspace, tls } = parse(url);
-  return new Database(new Nodes(new Cluster(addresses), credentials.choose(certs || tls, token), batchMode()), keyspace, timeoutMs);
+  return new Database(new Nodes(new Cluster(addresses), credentials.choose(certs || tls, token, tokenFile), batchMode()), keyspace, timeoutMs);
 }
 
 module.exports = { connect };

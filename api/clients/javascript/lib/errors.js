@@ -105,14 +105,15 @@ function named(key) {
   return inspect(bytes);
 }
 
-function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId, homes, action, retry, reason }, address) {
+// A refused token is worth another attempt if its file has a new one.
+function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId, homes, action, retry, reason }, { address, hasOldToken }) {
   const Kind = reason === 'DUPLICATE' ? Duplicate : BY_STATUS.get(status) ?? LightconeError;
   const subject = field === 'key' && key.length > 0 ? named(key) : field;
   const text = message.includes(subject) ? message : `${subject}: ${message}`;
   const fields = { status, address, key, txnId, field, limit: Number(limit), retryAfterMs, reason, fromNode: true, ...(homes?.length > 0 && { homes }) };
   const error = new Kind(text, Kind === Duplicate ? { ...fields, status: Kind.status } : fields);
   details.set(error, { action, retry });
-  return error;
+  return Kind === Unauthenticated && actionOf(error) === 'GIVE_UP' && hasOldToken(true) ? onSameNode(error) : error;
 }
 
 module.exports = { LightconeError, LockBusy, Duplicate, ...CLASSES, actionOf, fromDetail, named, onNextNode, onSameNode, retryOf, wantsFailover, withMessage };

@@ -24,7 +24,7 @@ const OPTIONS = {
 };
 
 // Returns a connection to one node; without files a plain one.
-function makeLink(address, files, token, batchMode) {
+function makeLink(address, files, credentials, batchMode) {
   const sockets = new Set();
   const shown = channelCredentials(files?.context, (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))));
   const client = new grpc.Client(targetOf(address), shown, files ? { ...OPTIONS, 'grpc.ssl_target_name_override': HOST } : OPTIONS);
@@ -45,7 +45,9 @@ function makeLink(address, files, token, batchMode) {
     isMonitored: false,
     abandoned: '', // why its calls were ended
   };
-  return { address, files, token: files && !files.hasPair ? token : '', client, ...state };
+  const token = credentials?.token(files) ?? '';
+  const hasOldToken = (atOnce) => token !== '' && credentials.token(files, atOnce) !== token;
+  return { address, files, token, hasOldToken, client, ...state };
 }
 
 const isConnected = ({ client }) => client.getChannel().getConnectivityState(false) === grpc.connectivityState.READY;
@@ -100,7 +102,7 @@ class Nodes {
     const link = this.#present;
     const files = this.#credentials?.files(!link);
     // A channel that reconnects by itself would keep its certificates, and could reach another cluster without a greeting.
-    if (!link || (link.files && link.files !== files) || (link.isGreeted && !isConnected(link))) this.#dial(files);
+    if (!link || (link.files && link.files !== files) || link.hasOldToken() || (link.isGreeted && !isConnected(link))) this.#dial(files);
     if (!this.#present.isGreeted) this.cluster.refresh();
     if (this.#failback.startsProbe(performance.now())) this.#failBack(this.#present);
     this.#callsUntilSpread -= 1;
@@ -113,7 +115,7 @@ class Nodes {
   async #spread(link, files) {
     const { cluster } = this;
     const isReady = link.isGreeted && cluster.addresses.length > 1 && cluster.earlier(link.address).length === 0;
-    const chosen = isReady ? await spreading.choose(this, link, (address) => makeLink(address, files, this.#credentials?.token, this.#batchMode)) : undefined;
+    const chosen = isReady ? await spreading.choose(this, link, (address) => makeLink(address, files, this.#credentials, this.#batchMode)) : undefined;
     if (!isReady) {
       this.#callsUntilSpread = SPREAD_CALLS;
     } else if (link !== this.#present) {
@@ -135,13 +137,13 @@ class Nodes {
 
   // Returns a link to another node, with the same certificates and no token.
   sibling(link, address) {
-    return makeLink(address, link.files, '', 'never');
+    return makeLink(address, link.files, undefined, 'never');
   }
 
   // Replaces the present link, at the present address.
   #dial(files) {
     const old = this.#present;
-    this.#present = makeLink(this.#address, files, this.#credentials?.token, this.#batchMode);
+    this.#present = makeLink(this.#address, files, this.#credentials, this.#batchMode);
     this.#links.add(this.#present);
     if (old) this.release(old);
   }

@@ -199,7 +199,7 @@ class Attempt {
     for (const request of requests) {
       const now = performance.now();
       const response = await this.#stream.receive(this.#call.attemptMs(now), this.#call.limit(now));
-      if (response.error) throw fromDetail(response.error, this.#stream.link.address);
+      if (response.error) throw fromDetail(response.error, this.#stream.link);
       if (response.begun) Object.assign(this.#tries, { begin: this.#tries.begin ?? response.begun.begin, retry: response.begun.retry });
       if (response.docWrite?.result === outcome.COMMITTED && !this.firsts.has('docWrite')) {
         this.firsts.set('docWrite', { put: { key: documents.homeOf(request.docWrite) } });

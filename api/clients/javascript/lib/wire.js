@@ -72,7 +72,7 @@ function translate(nodes, link, method, error, signal) {
     const fields = DETAIL.decode(detail);
     // A node cannot know that this package repeats only idempotent changes.
     if ((isAdmin(method) || IDEMPOTENT.includes(method)) && fields.action === 'ACTION_GIVE_UP') delete fields.action;
-    const reported = fromDetail(fields, link.address);
+    const reported = fromDetail(fields, link);
     if (reported.reason === 'WRONG_CLUSTER') nodes.cluster.foreign.add(link.address);
     return reported;
   }

@@ -29,9 +29,10 @@ __all__ = ["connect", "Database", "Transaction", "Collection", "Consumer", "Watc
 _Self = TypeVar("_Self")
 
 
-def connect(url: str | None = None, *, timeout: Duration = 30, certs: str | os.PathLike[str] | None = None, token: str | None = None) -> "Database":
+def connect(url: str | None = None, *, timeout: Duration = 30, certs: str | os.PathLike[str] | None = None, token: str | None = None,
+            token_file: str | os.PathLike[str] | None = None) -> "Database":
     """Like `lightcone.connect`. The database belongs to the event loop of its first call. Awaiting the result is optional."""
-    return Database(Client(Asyncio(), url, timeout, certs, token))
+    return Database(Client(Asyncio(), url, timeout, certs, token, token_file))
 
 
 class _Closing:

@@ -10,7 +10,7 @@ from . import batched, documents, fork, json_values, warn, wire
 from . import lightcone_pb2 as pb
 from .call import Call
 from .cursor import Cursor
-from .errors import DeadlineExceeded, FailedPrecondition, LightconeError, from_detail
+from .errors import DeadlineExceeded, FailedPrecondition, LightconeError
 from .row import Pair, Row, row_of, rows_of
 from .scan import Remainder
 from .values import Key, T, expect, new_txn_id, to_key, to_keys
@@ -259,7 +259,7 @@ class Attempt:
             for step in steps:
                 response = stream.buffered() or await stream.receive(self._call.attempt_timeout(), self._call.limit())
                 if (kind := response.WhichOneof("response")) == "error":
-                    raise from_detail(response.error, stream.link.address)
+                    raise stream.link.error_of(response.error)
                 if kind == "begun":
                     self._history.begin = self._history.begin or response.begun.begin
                     self._history.retry = response.begun.retry or self._history.retry

@@ -12,7 +12,7 @@ from google.protobuf.message import DecodeError  # type: ignore[import]
 from . import lightcone_pb2 as pb
 from .batch import Batch, Item
 from .encoding import varint
-from .errors import LightconeError, Unavailable, from_detail
+from .errors import LightconeError, Unavailable
 from .page import Page
 from .pipe import CLOSED, Status
 from .runtime import TimeLeft
@@ -60,7 +60,7 @@ def response_of(batch: Batch, item: Item, name: str) -> Any:
         raise _stop_batching(batch, "the reply does not match the request")
     if name not in ("read", "commit") and (reply.error.status, reply.error.field) == ("INVALID_ARGUMENT", "request"):
         raise _stop_batching(batch, reply.error.message)
-    raise from_detail(reply.error, batch.link.address)
+    raise batch.link.error_of(reply.error)
 
 
 class Nested:

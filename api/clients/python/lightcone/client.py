@@ -51,11 +51,12 @@ class BaseDatabase:
 
 
 class Client:
-    def __init__(self, runtime: Runtime, url: str | None, timeout: Duration, certs: str | os.PathLike[str] | None, token: str | None) -> None:
+    def __init__(self, runtime: Runtime, url: str | None, timeout: Duration, certs: str | os.PathLike[str] | None, token: str | None,
+                 token_file: str | os.PathLike[str] | None) -> None:
         fork.check()
         addresses, self.keyspace, tls = parse(os.environ.get("LIGHTCONE_URL", "") if url is None else expect(url, str, "the URL"))
-        self.nodes = Nodes(runtime, Cluster(runtime, addresses), credentials.choose(("" if certs is None else os.fspath(certs)) or tls, token),
-                           batcher.read_mode())
+        chosen = credentials.choose(("" if certs is None else os.fspath(certs)) or tls, token, "" if token_file is None else os.fspath(token_file))
+        self.nodes = Nodes(runtime, Cluster(runtime, addresses), chosen, batcher.read_mode())
         self._timeout = check_timeout(timeout)
 
     async def close(self) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the client trusts and shows: a folder of certificates, whose files may change, and a token."""
+"""What the client trusts and shows: a folder of certificates and a token, whose files may change."""
 import base64
 import contextlib
 import os
@@ -15,6 +15,7 @@ HOST = "node.lightcone"  # Every node's certificate has this name, whatever its 
 _LOOK_EVERY = 1.0  # seconds
 _TRUSTED_FOR_SERVERS = bytes.fromhex("300c300a06082b06010505070301")  # OpenSSL's trust settings in DER: serverAuth
 _HANDSHAKE_ROUNDS = 3
+_TOKEN_FILE_MAX = 15 << 10  # A node accepts 16 KiB of headers.
 _WRONG_DATES = (9, 10)  # X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED
 
 
@@ -97,24 +98,46 @@ class Files:
         return context
 
 
+def _read_token(path: pathlib.Path) -> str:
+    try:
+        with open(path, "rb") as file:
+            contents = file.read(_TOKEN_FILE_MAX + 1)
+    except OSError as error:
+        raise InvalidArgument(f"{path}: {error.strerror}") from None
+    if len(contents) > _TOKEN_FILE_MAX or not re.fullmatch(rb"[!-~]+", contents.strip()):
+        raise InvalidArgument(f"{path} must contain one token, in at most {_TOKEN_FILE_MAX} bytes")
+    return contents.strip().decode()
+
+
 class Credentials:
-    def __init__(self, certs: str, token: str) -> None:
+    def __init__(self, certs: str, token: str, token_file: str) -> None:
         self.allows_plain = certs.startswith("prefer:")
         if certs == "prefer:":
             raise InvalidArgument("expected a directory after prefer:")
         if not re.fullmatch(r"[!-~]*", token):
             raise InvalidArgument("the token contains a space, newline or other invalid character")
-        self.token = token
+        self._token_file = pathlib.Path(token_file).absolute() if token_file else None
+        self._token = _read_token(self._token_file) if self._token_file else token
         folder = pathlib.Path(certs.removeprefix("prefer:")).absolute()  # Links stay: swapping one exchanges all files at once.
-        self._files = Files(folder, _read(folder, bool(token)))
-        self._looked = clock.now()
+        self._files = Files(folder, _read(folder, bool(self._token)))
+        self._looked = self._token_read = clock.now()
+
+    def token(self, files: Files | None, at_once: bool = False) -> str:
+        """Returns the token for a connection that uses these files, or "". A token file that is unusable is being replaced."""
+        if files is None or files.pair:
+            return ""
+        if self._token_file and (at_once or clock.now() - self._token_read >= _LOOK_EVERY):
+            self._token_read = clock.now()
+            with contextlib.suppress(InvalidArgument):
+                self._token = _read_token(self._token_file)
+        return self._token
 
     def files(self, at_once: bool) -> Files:
         """Returns the latest good files. Others, and a certificate that has vanished, are taken for an exchange under way."""
         if at_once or clock.now() - self._looked >= _LOOK_EVERY:
             self._looked, old = clock.now(), self._files
             with contextlib.suppress(InvalidArgument):
-                contents = _read(old.folder, bool(self.token))
+                contents = _read(old.folder, bool(self._token))
                 if contents != old.contents and len(contents) >= len(old.contents):
                     new = Files(old.folder, contents)
                     if new.is_current or not old.is_current:  # If neither is, this machine's clock may be wrong.
@@ -122,11 +145,16 @@ class Credentials:
         return self._files
 
 
-def choose(certs: str, token: str | None) -> Credentials | None:
+def choose(certs: str, token: str | None, token_file: str) -> Credentials | None:
     """Takes from the environment what the caller has not given. None stands for plain connections."""
     certs = certs or os.environ.get("LIGHTCONE_CERTS", "")
     if certs == "off":
         certs = ""
-    if token and not certs:
+    if token and token_file:
+        raise InvalidArgument("expected either token or token_file, but got both")
+    if (token or token_file) and not certs:
         raise InvalidArgument("a token requires TLS: specify a directory that contains ca.crt")
-    return Credentials(certs, token or os.environ.get("LIGHTCONE_TOKEN") or "") if certs else None
+    if not token and not token_file:
+        token = os.environ.get("LIGHTCONE_TOKEN")
+        token_file = "" if token else os.environ.get("LIGHTCONE_TOKEN_FILE", "")
+    return Credentials(certs, token or "", token_file) if certs else None

@@ -21,14 +21,16 @@ from .transaction import Transaction
 from .watch import Watch
 
 
-def connect(url: str | None = None, *, timeout: Duration = 30, certs: str | os.PathLike[str] | None = None, token: str | None = None) -> "Database":
+def connect(url: str | None = None, *, timeout: Duration = 30, certs: str | os.PathLike[str] | None = None, token: str | None = None,
+            token_file: str | os.PathLike[str] | None = None) -> "Database":
     """Opens `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR]` (default: $LIGHTCONE_URL). Connects on first use.
 
     `timeout` limits each call and its retries, in seconds; `math.inf` = no limit.
     `certs` is the TLS certificate directory, as `DIR` or `prefer:DIR`, or `off`. It defaults to the URL's `tls`, then $LIGHTCONE_CERTS.
     `token` (default: $LIGHTCONE_TOKEN) authenticates the user if the directory has only ca.crt.
+    `token_file` (default: $LIGHTCONE_TOKEN_FILE) contains the token instead, and is reread as the token is renewed.
     """
-    return Database(Client(Threads(), url, timeout, certs, token))
+    return Database(Client(Threads(), url, timeout, certs, token, token_file))
 
 
 def _opening(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]], kind: Callable[[T], U]) -> Callable[Concatenate[Any, P], U]:

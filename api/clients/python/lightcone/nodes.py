@@ -14,7 +14,7 @@ from . import lightcone_pb2 as pb
 from .batcher import Batcher
 from .cluster import Cluster
 from .credentials import HOST, Credentials, Files
-from .errors import Cancelled, LightconeError
+from .errors import Cancelled, LightconeError, Unauthenticated, from_detail
 from .failback import Failback
 from .meter import Meter
 from .runtime import Flag, HealthCheck, OnHeaders, Runtime
@@ -34,9 +34,10 @@ _OPTIONS = [
 class Link:
     """A connection to one node; without files a plain one."""
 
-    def __init__(self, runtime: Runtime, on_headers: OnHeaders, address: str, files: Files | None = None, token: str = "") -> None:
-        self.address, self.files = address, files
-        self.metadata = (("authorization", f"Bearer {token}"),) if token and files and not files.pair else ()
+    def __init__(self, runtime: Runtime, on_headers: OnHeaders, address: str, files: Files | None, credentials: Credentials | None) -> None:
+        self.address, self.files, self._credentials = address, files, credentials
+        self._token = credentials.token(files) if credentials else ""
+        self.metadata = (("authorization", f"Bearer {self._token}"),) if self._token else ()
         fork_guard.note_channel_change()
         self.meter = Meter()
         options = [*_OPTIONS, *self.meter.channel_options(), *fork_guard.channel_options()]
@@ -61,6 +62,16 @@ class Link:
         self.finding = probe.Finding()  # of the one probe after its failure
         self.probing = threading.Lock()  # never released
         self.probed = Flag(runtime.monitor())
+
+    def has_old_token(self, at_once: bool = False) -> bool:
+        return self._credentials is not None and self._credentials.token(self.files, at_once) != self._token
+
+    def error_of(self, detail: pb.ErrorDetail) -> LightconeError:
+        """Converts the node's error. A refused token is worth another attempt if its file has a new one."""
+        error = from_detail(detail, self.address)
+        if isinstance(error, Unauthenticated) and error._action == pb.ACTION_GIVE_UP and self.has_old_token(at_once=True):
+            error._action = pb.ACTION_SAME_NODE
+        return error
 
     def close(self) -> None:
         self.is_closed = True
@@ -123,7 +134,7 @@ class Nodes:
             link = self._present
             files = self._credentials.files(at_once=link is None) if self._credentials else None
             # A channel that reconnects by itself would keep its certificates, and could reach another cluster without a greeting.
-            if link is None or link.files not in (None, files) or link is lost:
+            if link is None or link.files not in (None, files) or link is lost or link.has_old_token():
                 link = self._dial(files)
             self._users[link] += 1
             was_monitored, link.is_monitored = link.is_monitored, True
@@ -184,12 +195,12 @@ class Nodes:
 
     @contextlib.contextmanager
     def visiting(self, link: Link, address: str) -> Iterator[Link]:
-        """Connects to another node, with the link's certificates and no token. Like a call, the visit ends at `close`."""
+        """Connects to another node, with the link's certificates. Like a call, the visit ends at `close`."""
         fork_guard.wait()
         with self._lock:
             if self.closed.is_set():
                 raise Cancelled("the database is closed")
-            other = Link(self.runtime, self.cluster.on_headers, address, link.files)
+            other = Link(self.runtime, self.cluster.on_headers, address, link.files, self._credentials)
             self._users[other] = 1
         try:
             yield other
@@ -221,7 +232,7 @@ class Nodes:
         fork.connected.add(self._fork_token)
         fork_guard.register(self)
         self._idle_channel = self._idle_channel or fork.keep_running()
-        link = Link(self.runtime, self.cluster.on_headers, self._address, files, self._credentials.token if self._credentials else "")
+        link = Link(self.runtime, self.cluster.on_headers, self._address, files, self._credentials)
         self._users[link] = 1  # Being the present link counts as a use.
         old, self._present = self._present, link
         if old is not None:

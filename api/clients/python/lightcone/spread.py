@@ -39,7 +39,6 @@ async def choose(nodes: "Nodes", link: "Link") -> None:
             if address == link.address:
                 return
             with contextlib.suppress(grpc.RpcError), nodes.visiting(link, address) as other:
-                other.metadata = link.metadata
                 hello, round_trip = await _measure(nodes, other)
                 if hello.serving and (hello.cluster_id, hello.region) == (nodes.cluster.id, first.region) and round_trip <= 2 * near + _SLACK:
                     other.is_greeted = other.has_answered = True

@@ -11,7 +11,7 @@ import grpc
 from . import batched, clock, finalizing, fork, liveness, warn
 from . import lightcone_pb2 as pb
 from .batch import Batch
-from .errors import Cancelled, DeadlineExceeded, FailedPrecondition, InvalidArgument, NotSupported, ResourceExhausted, Unavailable, from_detail
+from .errors import Cancelled, DeadlineExceeded, FailedPrecondition, InvalidArgument, NotSupported, ResourceExhausted, Unavailable
 from .nodes import Link, Nodes
 from .page import Page
 from .runtime import HEALTH_CHECK, Metadata, TimeLeft, ReadTimeout
@@ -55,7 +55,7 @@ def _translate(nodes: Nodes, link: Link, method: str, error: Exception) -> Excep
         code, details = error.code(), error.details()
         for name, value in error.trailing_metadata() or ():
             if name == "lightcone-error-bin":
-                reported = from_detail(pb.ErrorDetail.FromString(value), link.address)
+                reported = link.error_of(pb.ErrorDetail.FromString(value))
                 if reported.reason == "WRONG_CLUSTER":
                     nodes.cluster.foreign.add(link.address)
                 if (is_admin(method) or method in ("Amend", "IndexChange", "IndexVerify")) and reported._action == pb.ACTION_GIVE_UP:
