@@ -17,6 +17,7 @@ lightcone_cc_library(
         "//api/proto:lightcone",
         "//api/proto:methods",
         "//api/rpc",
+        "//api/sso",
         "//controlplane/catalog",
         "//dataplane/base",
         "//dataplane/base:fair_pool",

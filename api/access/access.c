@@ -83,7 +83,7 @@ static const struct access_fault *authorize(struct access_pass *pass, struct sli
     struct access_view view;
     access_view_open(&view, pass->call);
     const struct access_fault *fault = view.fault;
-    if (fault == &ACCESS__WRONG_TOKEN && is_flood(pass->access)) { fault = &FLOOD; }
+    if (access__is_guess(fault) && is_flood(pass->access)) { fault = &FLOOD; }
     if (fault == NULL || !access__refuses(&view, fault, NULL)) {
         fault = access__level_fault(&view, weigh(pass, request));
         if (fault != NULL && access__jobs_need(&view, request)) { fault = NULL; }
@@ -200,6 +200,7 @@ static void released(void *ctx, struct rpc_call *call) {
     struct access_pass *pass = rpc_call_pass(call);
     (void)ctx;
     access_held_destroy(pass->held);
+    sso_identity_unref(pass->identity);
     if (pass->target != NULL) { mem_free(pass->target); }
 }
 

@@ -19,6 +19,9 @@
 
 struct access;
 struct catalog;
+struct sso;
+struct sso_claims;
+struct sso_identity;
 struct tls_keeper;
 
 // audit_file: NULL or "" for the log. IO when it cannot be opened.
@@ -27,6 +30,8 @@ NODISCARD enum status access_create(const char *audit_file, struct access **out,
 void access_destroy(struct access *self);
 // Before rpc_start: enforces the revocations of the node's keeper, which may be NULL.
 void access_set_tls(struct access *self, const struct tls_keeper *keeper);
+// Before rpc_start: accepts the tokens of these identity providers. NULL is allowed.
+void access_set_sso(struct access *self, struct sso *sso);
 // For rpc_config.
 const struct rpc_gate *access_gate(const struct access *self);
 // Returns the gate for a second listener. `rule` returns a struct proto_method. Clients may omit
@@ -46,8 +51,8 @@ void access_turn(struct access *self, uint64_t now_ns);
 void access_reopen_audit(struct access *self);
 
 // --- The authenticated user of a call ---
-// Invariants: the caller of a call does not change; a name comes from a verified certificate or
-//             from a token of the catalog, never from a request.
+// Invariants: the caller of a call does not change; a name comes from a verified certificate, a
+//             token of the catalog or a verified JWT, never from a request.
 // Ownership:  a caller lives as long as its call.
 // Thread:     any that holds a reference of the call.
 
@@ -57,18 +62,23 @@ enum access_proof {
     ACCESS_USER_CERTIFICATE,
     ACCESS_NODE_CERTIFICATE,  // an operator
     ACCESS_TOKEN,
+    ACCESS_SSO,
 };
 
 struct access_caller {
     enum access_proof proof;
-    char name[TLS_WORD_SIZE];  // of the user or node; empty with ACCESS_PLAIN and ACCESS_NONE
-    uint64_t token;            // its id, with ACCESS_TOKEN
+    char
+        name[CATALOG_GRANTEE_SIZE];  // of the user or node; empty with ACCESS_PLAIN and ACCESS_NONE
+    uint64_t token;                  // its id, with ACCESS_TOKEN
+    const struct sso_claims *claims;  // with ACCESS_SSO, else NULL
+    struct sso_identity *identity;    // private
 };
 
 const struct access_caller *access_caller_of(struct rpc_call *call);
 // Returns whether the caller is root by its certificate.
 bool access_caller_is_root(const struct access_caller *self);
 // Returns the name to record with a change: the caller's, or `claimed` where the node has no TLS.
+// A signed-in name is shortened to 63 printable ASCII characters.
 const char *access_by(struct rpc_call *call, const char *claimed);
 // Returns whether the call is audited because it may change the cluster.
 bool access_is_change(struct rpc_call *call);

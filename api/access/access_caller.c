@@ -45,18 +45,35 @@ static struct slice header_of(const struct rpc_call *call) {
     return rpc_call_metadata(call, SLICE_LITERAL("authorization"));
 }
 
-// Returns what follows "Bearer lc_"; empty for any other header.
-static struct slice token_in(struct slice header) {
+// Returns what follows "Bearer "; empty for any other header.
+static struct slice bearer_in(struct slice header) {
     const size_t size = strlen(SCHEME);
-    if (header.size < size || strncasecmp((const char *)header.data, SCHEME, size) != 0 ||
-        !slice_has_prefix(skip(header, size), SLICE_LITERAL(TOKEN_START))) {
+    if (header.size < size || strncasecmp((const char *)header.data, SCHEME, size) != 0) {
         return SLICE_EMPTY;
     }
-    return skip(header, size + strlen(TOKEN_START));
+    return skip(header, size);
 }
 
+// Returns what follows "lc_"; empty for any other token.
+static struct slice secret_in(struct slice token) {
+    return slice_has_prefix(token, SLICE_LITERAL(TOKEN_START)) ? skip(token, strlen(TOKEN_START))
+                                                               : SLICE_EMPTY;
+}
+
+static bool is_jwt(struct slice token) {
+    return token.size > 0 && secret_in(token).size == 0 &&
+           memchr(token.data, '.', token.size) != NULL;
+}
+
+// A node without TLS ignores other tokens, which may be meant for a proxy in front of it.
 bool access__has_token(const struct rpc_call *call) {
-    return token_in(header_of(call)).size > 0;
+    return secret_in(bearer_in(header_of(call))).size > 0;
+}
+
+void access__set_name(struct access_pass *pass, const char *name) {
+    const size_t size = strlen(name) + 1;
+    ASSERT(size <= sizeof(pass->caller.name));
+    memcpy(pass->caller.name, name, size);
 }
 
 // Takes "<id>_<secret>". Returns NULL unless the table has the id with this secret.
@@ -84,15 +101,18 @@ const struct access_fault *access__token_fault(const struct access_pass *pass,
 }
 
 void access__identify_token(struct access_pass *pass, struct access *access, struct slice header) {
-    const bool is_bare =
-        pass->token_header != NULL && slice_has_prefix(header, SLICE_LITERAL(TOKEN_START));
-    const struct slice text = is_bare ? skip(header, strlen(TOKEN_START)) : token_in(header);
+    struct slice text = bearer_in(header);
+    if (text.size == 0 && pass->token_header != NULL) { text = header; }
+    if (is_jwt(text)) {
+        access__sign_in(pass, access, text);
+        return;
+    }
     struct access_table *table = header.size > 0 ? access__table(access) : NULL;
-    const struct catalog_token *token = table != NULL ? verify(table, text) : NULL;
+    const struct catalog_token *token = table != NULL ? verify(table, secret_in(text)) : NULL;
     if (token != NULL) {
         pass->caller.proof = ACCESS_TOKEN;
         pass->caller.token = token->id;
-        memcpy(pass->caller.name, token->user, sizeof(pass->caller.name));
+        access__set_name(pass, token->user);
         access__check_token_expiry(pass, access, token);
     } else if (header.size > 0 && table == NULL) {
         pass->fault = &ACCESS__TOO_EARLY;
@@ -129,7 +149,7 @@ bool access__identify(struct access_pass *pass, struct access *access) {
     } else if (proof == RPC_NAMED) {
         pass->caller.proof =
             name.kind == TLS_NODE ? ACCESS_NODE_CERTIFICATE : ACCESS_USER_CERTIFICATE;
-        memcpy(pass->caller.name, name.name, sizeof(pass->caller.name));
+        access__set_name(pass, name.name);
         if (name.kind != TLS_NODE) { access__check_certificate_expiry(pass, access); }
     } else if (proof == RPC_ANONYMOUS) {
         access__identify_token(pass, access, header_of(pass->call));
@@ -166,6 +186,7 @@ bool access_caller_is_root(const struct access_caller *self) {
 
 const char *access_by(struct rpc_call *call, const char *claimed) {
     const struct access_caller *caller = access_caller_of(call);
+    if (caller->claims != NULL) { return caller->claims->short_name; }
     return caller->proof == ACCESS_PLAIN ? claimed : caller->name;
 }
 
@@ -195,9 +216,12 @@ enum status access_stamp(struct rpc_call *call, bool provenance, struct slice no
     }
     const struct access_caller *caller = call != NULL ? access_caller_of(call) : NULL;
     const char *user = caller != NULL ? caller->name : "";
+    if (caller != NULL && strlen(user) > COMMAND_STAMP_USER_SIZE_MAX) {
+        user = caller->claims->short_name;
+    }
     char node[COMMAND_STAMP_USER_SIZE_MAX];
     if (caller != NULL && caller->proof == ACCESS_NODE_CERTIFICATE) {
-        (void)snprintf(node, sizeof(node), NODE_PREFIX "%s", caller->name);
+        (void)snprintf(node, sizeof(node), NODE_PREFIX "%.*s", TLS_WORD_SIZE - 1, caller->name);
         user = node;
     }
     command_stamp_init(out, slice_from_string(user), note);

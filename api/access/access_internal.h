@@ -11,6 +11,7 @@
 #include "api/access/access_table.h"
 #include "api/access/audit.h"
 #include "api/proto/methods.h"
+#include "api/sso/sso.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -32,6 +33,7 @@ struct access {
     const char *token_header;  // of the second gate
     struct audit *audit;
     struct tls_revoked *revoked;  // NULL without TLS
+    struct sso *sso;              // NULL without single sign-on
     pthread_mutex_t mu;
     struct access_table *table;  // guarded by mu; NULL = the catalog is not current yet
     uint64_t wrong_since_ns;     // guarded by mu
@@ -53,6 +55,7 @@ struct access_pass {
     const struct proto_method *method;
     const char *token_header;  // NULL unless it came through the second gate
     struct access_caller caller;
+    struct sso_identity *identity;        // owned; a nested call borrows that of its parent
     const struct access_fault *fault;     // of its identity at the start
     struct access_held *held;             // of a stream
     atomic_bool follows_name;             // see access_follow_name
@@ -77,10 +80,18 @@ const struct access_fault *access__token_fault(const struct access_pass *pass,
                                                const struct access_table *table);
 // Sets the caller or the fault from a header's value.
 void access__identify_token(struct access_pass *pass, struct access *access, struct slice header);
+void access__set_name(struct access_pass *pass, const char *name);
 bool access__has_token(const struct rpc_call *call);
 extern const struct access_fault ACCESS__WRONG_TOKEN;
 extern const struct access_fault ACCESS__REVOKED;
 extern const struct access_fault ACCESS__TOO_EARLY;
+
+// access_sso.c: sets the caller or the fault from a JWT.
+void access__sign_in(struct access_pass *pass, const struct access *access, struct slice token);
+// Returns NULL while the JWT of the pass is valid.
+const struct access_fault *access__sso_fault(const struct access_pass *pass);
+// Returns whether this is the fault of a guessed token, which counts toward the rate limit.
+bool access__is_guess(const struct access_fault *fault);
 
 // access_expiry.c: these warn if the identified caller's credential expires soon.
 void access__check_token_expiry(const struct access_pass *pass, struct access *access,
@@ -117,7 +128,7 @@ bool access__jobs_need(const struct access_view *view, struct slice request);
 // access.c: the texts of a call's lines in the audit.
 struct access_signature {
     struct audit_call call;
-    char user[CATALOG_GRANTEE_SIZE];
+    char user[CATALOG_GRANTEE_SIZE + sizeof("node/")];
     char remote[TLS_WORD_SIZE];
 };
 void access__sign(const struct access_pass *pass, struct access_signature *out);

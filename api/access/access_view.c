@@ -45,9 +45,13 @@ void access_view_open(struct access_view *self, struct rpc_call *call) {
         return;
     }
     if (proof == ACCESS_TOKEN) { self->fault = access__token_fault(pass, self->table); }
-    if (self->fault == NULL) {
-        self->rights = access_table_rights_of(self->table, pass->caller.name, NULL, 0);
-    }
+    if (proof == ACCESS_SSO) { self->fault = access__sso_fault(pass); }
+    if (self->fault != NULL) { return; }
+    const struct sso_claims *claims = pass->caller.claims;
+    self->rights = claims != NULL ? access_table_rights_of(self->table, claims->name,
+                                                           (const char *const *)claims->groups,
+                                                           claims->group_count)
+                                  : access_table_rights(self->table, pass->caller.name);
 }
 
 void access_view_close(struct access_view *self) {

@@ -20,6 +20,7 @@ lightcone_cc_library(
         "//api/proto:methods",
         "//api/proto:wire",
         "//api/rpc",
+        "//api/sso",
         "//api/stream",
         "//controlplane/catalog",
         "//controlplane/operations",

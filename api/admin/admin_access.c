@@ -4,6 +4,7 @@
 #include "api/admin/admin_access.h"
 
 #include "api/access/access.h"
+#include "api/sso/sso.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/node/node_core.h"
 #include "dataplane/base/assert.h"
@@ -95,8 +96,9 @@ static void add_granted(struct admin_call *call, const struct access_caller *cal
     out->auth = admin__text(call, catalog_auth_only_logs(catalog) ? "log" : "on");
     out->auth_version = catalog_auth_version(catalog);
     if (token != NULL) { out->token = admin__token(call, token); }
-    if (caller->proof == ACCESS_USER_CERTIFICATE || caller->proof == ACCESS_TOKEN) {
-        out->grants = admin__grants(call, caller->name, &out->n_grants);
+    if (caller->proof == ACCESS_USER_CERTIFICATE || caller->proof == ACCESS_TOKEN ||
+        caller->proof == ACCESS_SSO) {
+        out->grants = admin__grants(call, caller->name, caller->claims, &out->n_grants);
     }
 }
 
@@ -105,7 +107,8 @@ void admin__who_am_i(struct admin_call *call) {
                                          [ACCESS_NONE] = "none",
                                          [ACCESS_USER_CERTIFICATE] = "certificate",
                                          [ACCESS_NODE_CERTIFICATE] = "node certificate",
-                                         [ACCESS_TOKEN] = "token"};
+                                         [ACCESS_TOKEN] = "token",
+                                         [ACCESS_SSO] = "sso"};
     const struct access_caller *caller = access_caller_of(call->call);
     Lightcone__V1__WhoAmIResponse response = LIGHTCONE__V1__WHO_AM_IRESPONSE__INIT;
     response.user = admin__text(call, caller->name);
@@ -115,6 +118,11 @@ void admin__who_am_i(struct admin_call *call) {
         response.role = LIGHTCONE__V1__ROLE__ROLE_ADMIN;
     } else if (caller->proof == ACCESS_NODE_CERTIFICATE) {
         response.role = LIGHTCONE__V1__ROLE__ROLE_OPERATOR;
+    }
+    if (caller->claims != NULL) {
+        response.groups = caller->claims->groups;
+        response.n_groups = caller->claims->group_count;
+        response.expires = hlc_from_wall(caller->claims->expires_us).v;
     }
     // Before `cluster init` it serves to try a certificate out.
     if (admin__core(call) != NULL) { add_granted(call, caller, &response); }

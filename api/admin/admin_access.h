@@ -32,8 +32,9 @@ uint32_t *admin__access_behind(struct admin_call *call, size_t *out_count);
 NODISCARD enum status admin__access_user(const char *text, char out[CATALOG_USER_SIZE],
                                          struct err *err);
 
-// Returns the grants of a user, or of all for "".
-Lightcone__V1__Grant **admin__grants(struct admin_call *call, const char *user, size_t *out_count);
+// Returns the grants of a user, or of all for "". With `claims`, it includes the groups'.
+Lightcone__V1__Grant **admin__grants(struct admin_call *call, const char *user,
+                                     const struct sso_claims *claims, size_t *out_count);
 Lightcone__V1__Token *admin__token(struct admin_call *call, const struct catalog_token *token);
 
 // --- Checking grants, in methods that do not require the operator role ---

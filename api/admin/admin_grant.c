@@ -3,6 +3,7 @@
 
 #include "api/admin/admin_access.h"
 #include "api/admin/admin_keyspace.h"
+#include "api/sso/sso.h"
 
 #include <string.h>
 
@@ -34,14 +35,18 @@ static Lightcone__V1__Grant *grant_of(struct admin_call *call, const struct cata
     return out;
 }
 
-Lightcone__V1__Grant **admin__grants(struct admin_call *call, const char *user, size_t *out_count) {
+Lightcone__V1__Grant **admin__grants(struct admin_call *call, const char *user,
+                                     const struct sso_claims *claims, size_t *out_count) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     Lightcone__V1__Grant **grants =
         admin__alloc(call, catalog_grant_count(catalog) * sizeof(Lightcone__V1__Grant *));
     *out_count = 0;
     for (uint32_t i = 0; i < catalog_grant_count(catalog); i++) {
         const struct catalog_grant *grant = catalog_grant_at(catalog, i);
-        if (user[0] != '\0' && strcmp(user, grant->user) != 0) { continue; }
+        if (user[0] != '\0' && strcmp(user, grant->user) != 0 &&
+            (claims == NULL || !sso_claims_has_group(claims, grant->user))) {
+            continue;
+        }
         grants[(*out_count)++] = grant_of(call, grant);
     }
     return grants;
@@ -50,7 +55,7 @@ Lightcone__V1__Grant **admin__grants(struct admin_call *call, const char *user, 
 void admin__grant_list(struct admin_call *call) {
     const Lightcone__V1__GrantListRequest *request = (const void *)call->request;
     Lightcone__V1__GrantListResponse response = LIGHTCONE__V1__GRANT_LIST_RESPONSE__INIT;
-    response.grants = admin__grants(call, request->user, &response.n_grants);
+    response.grants = admin__grants(call, request->user, NULL, &response.n_grants);
     response.auth_version = catalog_auth_version(node_core_catalog(admin__core(call)));
     response.none_removed = catalog_no_grant_removed(node_core_catalog(admin__core(call)));
     admin__reply(call, &response.base);

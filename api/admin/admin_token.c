@@ -97,7 +97,7 @@ static void reply_created(struct admin_call *call) {
     self->command.token.id = self->receipt.id;
     (void)snprintf(text, sizeof(text), "lc_%" PRIu64 "_%s", self->receipt.id, self->secret);
     OPENSSL_cleanse(self->secret, sizeof(self->secret));
-    (void)admin__grants(call, self->command.token.user, &grants);
+    (void)admin__grants(call, self->command.token.user, NULL, &grants);
     response.token = admin__token(call, &self->command.token);
     if (self->command.step == CATALOG_TOKEN_CREATE) { response.secret = text; }
     response.user_grants = (uint32_t)grants;

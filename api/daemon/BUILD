@@ -23,6 +23,7 @@ lightcone_cc_library(
         "//api/node:config",
         "//api/proto:services_descriptor",
         "//api/rpc",
+        "//api/sso",
         "//api/stream",
         "//dataplane/base",
         "//dataplane/base:commit",

@@ -16,6 +16,7 @@
 #include "api/node/node_encryption.h"
 #include "api/proto/services.descriptor.h"
 #include "api/rpc/setup.h"
+#include "api/sso/sso.h"
 #include "api/stream/stream.h"
 #include "controlplane/catalog/catalog_epochs.h"
 #include "controlplane/catalog/catalog_removal.h"
@@ -67,6 +68,7 @@ struct daemon {
     struct rpc_server *server;
     bool is_serving;  // the server has started
     struct etcd_server *etcd;
+    struct sso *sso;  // NULL = none
     struct access *access;
     struct data *data;
     struct admin *admin;
@@ -380,6 +382,7 @@ static enum status start_server(struct daemon *self, const struct daemon_options
     self->admin = admin_create(self->node, options->dev);
     admin_set_tls(self->admin, options->node.tls, options->etcd.tls);
     access_set_tls(self->access, options->node.tls);
+    access_set_sso(self->access, self->sso);
     admin_register(self->admin, self->server);
     const struct diagnostics_options diagnostics = {options->retained_log, options->config,
                                                     monitor_write_metrics, self->monitor};
@@ -453,6 +456,9 @@ enum status daemon_start(const struct daemon_options *options, struct daemon **o
     node.turn = on_turn;
     node.ctx = self;
     enum status st = check_listen(options, err);
+    if (st == STATUS_OK && options->sso_file != NULL) {
+        st = sso_create(options->sso_file, &self->sso, err);
+    }
     if (st == STATUS_OK) { st = access_create(options->audit_file, &self->access, err); }
     if (st == STATUS_OK) { st = monitor_create(options->http_listen, &self->monitor, err); }
     listeners_collect(&self->listeners, LISTENER_OTHER);
@@ -501,6 +507,7 @@ void daemon_stop(struct daemon *self) {
     rpc_destroy(self->server);
     if (self->node != NULL) { node_destroy(self->node); }
     access_destroy(self->access);
+    sso_destroy(self->sso);
     log_flush(true);
     (void)pthread_cond_destroy(&self->changed);
     (void)pthread_mutex_destroy(&self->mu);
@@ -527,6 +534,10 @@ void daemon_show_config(const struct daemon *self, const struct node_config *con
 }
 void daemon_reload_keys(const struct daemon *self, bool is_requested) {
     node_encryption_reload(self->node, is_requested);
+}
+
+void daemon_reload_sso(const struct daemon *self) {
+    if (self->sso != NULL) { sso_reload(self->sso); }
 }
 
 void daemon_reopen_audit(const struct daemon *self) {

@@ -20,6 +20,7 @@ struct daemon_options {
     const char *rpc_advertise;  // NULL: rpc_listen with the bound port
     const char *http_listen;    // NULL: the default address, if it is free
     const char *audit_file;     // NULL: audit lines go into the log
+    const char *sso_file;       // NULL: no single sign-on
     uint64_t commit_size_max;   // 0 = the largest
     uint32_t open_calls_max;    // 0 = the default
     uint32_t poller_count;
@@ -48,5 +49,7 @@ void daemon_set_slow_ms(const struct daemon *self, uint64_t ms);
 void daemon_show_config(const struct daemon *self, const struct node_config *config);
 // The owner: see node_encryption_reload.
 void daemon_reload_keys(const struct daemon *self, bool is_requested);
+// The owner: rereads sso.file and the keys that it names.
+void daemon_reload_sso(const struct daemon *self);
 // Any thread: opens audit.file anew, after it was rotated.
 void daemon_reopen_audit(const struct daemon *self);

@@ -146,6 +146,7 @@ static void options_from(const struct node_config *config, struct daemon_options
         .rpc_listen = config->listen_rpc,
         .rpc_advertise = or_null(config->advertise_rpc),
         .http_listen = or_null(config->listen_http),
+        .sso_file = or_null(config->sso_file),
         .audit_file = or_null(config->audit_file),
         .etcd = {.listen = {or_null(config->listen_etcd), or_null(config->listen_etcd_http)},
                  .advertise = {or_null(config->advertise_etcd),

@@ -10,7 +10,7 @@
 #include <signal.h>
 #include <time.h>
 
-enum { WATCH_INTERVAL_NS = 250000000, WATCH_FILES_EVERY = 20 };
+enum { WATCH_INTERVAL_NS = 250000000, WATCH_FILES_EVERY = 20, WATCH_SSO_EVERY = 4 };
 
 struct watch {
     const struct daemon *daemon;
@@ -67,6 +67,7 @@ void watch_until_stopped(const struct daemon *daemon, const struct settings *set
             look_at_files(&self);
             daemon_reload_keys(daemon, number == SIGHUP);
         }
+        if (number == SIGHUP || round % WATCH_SSO_EVERY == 0) { daemon_reload_sso(daemon); }
         log_flush(false);
     }
 }

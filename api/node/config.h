@@ -53,6 +53,7 @@ struct node_config {
     char tls_dir[NODE_CONFIG_PATH_SIZE_MAX];
     bool tls_plain_peers;
     char encryption_key_file[NODE_CONFIG_PATH_SIZE_MAX];
+    char sso_file[NODE_CONFIG_PATH_SIZE_MAX];
     char audit_file[NODE_CONFIG_PATH_SIZE_MAX];
     char etcd_keyspace[NODE_CONFIG_NAME_SIZE_MAX];
     char etcd_tls_dir[NODE_CONFIG_PATH_SIZE_MAX];

@@ -91,6 +91,10 @@ const struct config__setting CONFIG__SETTINGS[] = {
      .help = "File of master keys, newest first. A node that has it at its first start is "
              "[encrypted at rest](../how-to/encryption.md), and then always needs it. The file is "
              "reread every five seconds and on SIGHUP."},
+    {TEXT(CONFIG__PATH, "sso.file", sso_file), .optional = true,
+     .help = "File that lists the identity providers for [single "
+             "sign-on](../how-to/single-sign-on.md). The node rereads it, and their keys, every "
+             "second. Requires `tls.dir`."},
     {TEXT(CONFIG__PATH, "audit.file", audit_file), .optional = true,
      .help = "File for the audit log. If unset, audit events go to the main log."},
     {TEXT(CONFIG__NAME, "etcd.keyspace", etcd_keyspace),
@@ -629,6 +633,9 @@ enum status node_config_check(const struct node_config *self, struct err *err) {
     }
     if (self->tls_plain_peers && self->tls_dir[0] == '\0') {
         return err_set(err, STATUS_INVALID_ARGUMENT, "tls.plain_peers: needs tls.dir");
+    }
+    if (self->sso_file[0] != '\0' && self->tls_dir[0] == '\0') {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "sso.file: requires tls.dir");
     }
     if (self->dev_max_cluster_version != 0 && self->dev_max_cluster_version < CLUSTER_VERSION_MIN) {
         return err_set(err, STATUS_INVALID_ARGUMENT,

@@ -13,7 +13,8 @@ enum { PATH_SIZE = 4096 };
 static const struct fuzz_target *const tables[] = {
     fuzz_wire_targets,    fuzz_command_targets, fuzz_state_targets,  fuzz_text_targets,
     fuzz_request_targets, fuzz_doc_targets,     fuzz_router_targets, fuzz_backup_targets,
-    fuzz_segment_targets, fuzz_etcd_targets,    fuzz_ledger_targets, fuzz_json_targets};
+    fuzz_segment_targets, fuzz_etcd_targets,    fuzz_ledger_targets, fuzz_json_targets,
+    fuzz_sso_targets};
 
 void fuzz_each(void (*visit)(void *ctx, const struct fuzz_target *target), void *ctx) {
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {

@@ -41,6 +41,7 @@ extern const struct fuzz_target fuzz_segment_targets[];
 extern const struct fuzz_target fuzz_etcd_targets[];
 extern const struct fuzz_target fuzz_ledger_targets[];
 extern const struct fuzz_target fuzz_json_targets[];
+extern const struct fuzz_target fuzz_sso_targets[];
 
 const struct fuzz_target *fuzz_find(const char *name);
 void fuzz_each(void (*visit)(void *ctx, const struct fuzz_target *target), void *ctx);

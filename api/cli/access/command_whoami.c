@@ -22,6 +22,13 @@ static enum cli_exit run(struct cli *cli) {
         columns_cell(out, "credential", "token %" PRIu64 ", expires: %s", me->token->id,
                      me->token->expires != 0 ? text_format_timestamp(me->token->expires, text)
                                              : "never");
+    } else if (strcmp(me->proof, "sso") == 0) {
+        columns_cell(out, "credential", "single sign-on, expires: %s",
+                     text_format_timestamp(me->expires, text));
+        columns_fields(out, me, "expires:time groups");
+        for (size_t i = 0; i < me->n_groups; i++) {
+            columns_cell(out, "group", "%s", me->groups[i]);
+        }
     } else {
         columns_cell(out, "credential", "%s",
                      plain ? "not required: the node does not use TLS" : me->proof);
@@ -43,8 +50,8 @@ const struct cli_command commands_whoami = {
     .operands = "",
     .summary = "show your user name and grants",
     .details =
-        "The user is identified by the certificate in --certs or by $LIGHTCONE_TOKEN. A node "
-        "without TLS treats every caller as an admin.",
+        "The user is identified by the certificate in --certs, or by the token in $LIGHTCONE_TOKEN "
+        "or in the file $LIGHTCONE_TOKEN_FILE. A node without TLS treats every caller as an admin.",
     .examples = "  lightcone whoami\n"
                 "  lightcone whoami --certs certs/app\n",
     .run = run,

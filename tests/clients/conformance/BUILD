@@ -111,5 +111,6 @@ cluster_test(
         ("released_test", 1),
         ("secure_test", 1),
         ("together_test", 2),
+        ("token_file_test", 3),
     ]
 ]

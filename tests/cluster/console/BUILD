@@ -16,4 +16,7 @@ cluster_suite(
     shards = {
         "page_test": 2,
     },
+    slow = {
+        "server_test": ["SignOnTest"],
+    },
 )

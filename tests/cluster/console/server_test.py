@@ -4,11 +4,30 @@ import json
 import pathlib
 import socket
 import subprocess
+import tempfile
 import unittest
 
 import procfs
-from cluster import LIGHTCONE, ROOT, Cluster, cli, free_ports
+from cluster import LIGHTCONE, ROOT, Cluster, cli, free_ports, wait
 from console import Console
+from identity_provider import IdentityProvider, replace_file
+from secure import SecureCluster
+
+
+class SignOnTest(unittest.TestCase):
+    def test_the_console_has_the_rights_of_the_latest_token(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        idp, file = IdentityProvider(folder), folder / "token"
+        cluster = self.enterContext(SecureCluster(1, extra=f"sso.file: {folder}/providers.yaml")).found()
+        cli("--certs", str(cluster.root), "grant", "add", "group:idp:oncall", "operator", address=cluster.addresses)
+        replace_file(file, idp.token("ann", -1, groups=["oncall"]))
+        environment = {"LIGHTCONE_TOKEN_FILE": str(file)}
+        console = self.enterContext(Console(cluster.addresses, "--certs", str(cluster.pki.anonymous()), environment=environment))
+        self.assertIn("the token has expired", console.ask("data/nodes")[2])
+        replace_file(file, idp.token("ann"))
+        wait(lambda: "PERMISSION_DENIED" in console.ask("data/nodes")[2], 60, "a denial")
+        replace_file(file, idp.token("ann", groups=["oncall"]))
+        wait(lambda: "nodes" in json.loads(console.ask("data/nodes")[2]), 60, "the nodes")
 
 
 class ServerTest(unittest.TestCase):

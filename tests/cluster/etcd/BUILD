@@ -20,6 +20,7 @@ cluster_suite(
     extra_data = {
         "migration_test": ["//:docs/how-to/migrate-from-etcd.md"],
         "old_streams_test": ["//tests/upgrade:clock_shim.so"],
+        "sso_test": ["access_test.py"],
     },
     full = [
         "differential_test",
@@ -30,6 +31,7 @@ cluster_suite(
         "patroni_test",
         "rate_test",
         "restored_test",
+        "sso_test",
     ],
     slow = {
         "access_test": ["LostAuditTest"],

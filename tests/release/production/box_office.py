@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The load: buyers of the manual's ticket shop, as the user app. Any error that the client library passes on fails the test."""
+"""The load: buyers of the manual's ticket shop, all but one of them signed in. Any error that the client library passes on fails the test."""
 import concurrent.futures
 import itertools
 import json
@@ -12,6 +12,7 @@ import threading
 import ticket_shop
 from lightcone import Database, connect
 from programs import PATIENCE_S, until
+from sign_on import CERTS, TOKEN
 
 TICKETS = 1_000_000
 BUYERS = 3
@@ -31,8 +32,11 @@ class BoxOffice:
     def connect(self, keyspace: str, user: str = "root") -> Database:
         return connect(f"lightcone://{self.addresses}/{keyspace}", certs=self.folder / "certs" / user, timeout=PATIENCE_S)
 
+    def sign_in(self, keyspace: str) -> Database:
+        return connect(f"lightcone://{self.addresses}/{keyspace}", certs=self.folder / CERTS, token_file=self.folder / TOKEN, timeout=PATIENCE_S)
+
     def buy(self, buyer: int) -> None:
-        with self.connect("shop", "app") as db:
+        with self.sign_in("shop") if buyer > 0 else self.connect("shop", "app") as db:
             while not self.stopping.wait(PAUSE_S):
                 number = next(self.numbers)
                 order, pays = b"%06d" % number, number % 5 != 0

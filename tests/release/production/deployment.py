@@ -15,6 +15,7 @@ from packages import made
 from programs import PATIENCE_S, commands, until
 from root import Root
 from scraper import Scraper
+from sign_on import SignOn
 from webhook import Receiver
 
 REGIONS = ("eu", "us", "ap")
@@ -41,6 +42,7 @@ class Deployment:
         self.late_errors: list[str] = []  # those of the previous step
         self.checked_lines: set[str] = set()
         self.unused_commands = set(commands())
+        self.sign_on = SignOn(self.folder, [it.path for it in self.hosts])
         self.app = BoxOffice(self.addresses, self.folder)
         self.enter = (*root.enter("--net"), f"LIGHTCONE_ADDRESS={self.addresses}", "LIGHTCONE_CERTS=/srv/certs/root")
         root.run("journalctl", "--flush")

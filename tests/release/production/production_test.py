@@ -22,7 +22,7 @@ STEPS = (
     command.keys, command.transactions, command.documents, command.keyspaces, command.shards, command.nodes, command.access, command.outbox,
     command.ledger, command.scheduled_backups, command.etcd_import, command.diagnostics,
     encryption.conversion, encryption.key_rotation,
-    job.start, routine.certificate_rotation, routine.rolling_restart,
+    job.start, routine.certificate_rotation, routine.signing_key_rotation, routine.rolling_restart,
     failure.crash, failure.host_loss, failure.region_outage, failure.point_in_time_restore, failure.tenant_restore,
     job.takeover, failure.cluster_restore, job.restored,
     routine.node_replacement, failure.shard_recovery, failure.cluster_recovery, failure.restore_after_recovery,
@@ -41,6 +41,7 @@ class Production(unittest.TestCase):
         cls.site = Deployment(root)
         for host in cls.site.hosts:
             cls.addClassCleanup(host.close)
+        cls.enterClassContext(cls.site.sign_on)
         cls.addClassCleanup(cls.site.app.stop)
         cls.enterClassContext(cls.site.receiver)
         cls.enterClassContext(cls.site.minio)

@@ -3,14 +3,17 @@
 import re
 import shutil
 import subprocess
+from collections.abc import Callable
 
 from box_office import TICKETS
 from browser import Browser
 from deployment import FOLLOWER, REGIONS, Deployment
 from hosts import Host, Node
+from identity_provider import Key, replace_file
 from packages import made
 from page import Reader, Step
 from programs import CHECKOUT, PATIENCE_S, documented, until
+from sign_on import CERTS, GROUP, TOKEN
 
 USERS = "root app backup oncall"
 
@@ -64,6 +67,7 @@ def deploy(site: Deployment) -> None:
         site.cli(f"cert node {host.name} --host {host.address}")
         (host.path / "etc/lightcone/node.yaml").write_text(
             guide(site, host, "/etc/lightcone/node.yaml") + f"listen.etcd: {host.nodes[0].etcd}\nregion: {host.region}\nzone: {host.region}-a\n"
+            "sso.file: /etc/lightcone/sso/providers.yaml\n"
             "allow_vulnerable_grpc: true\n")  # the Debian package has Debian's gRPC
     install_certificates(site)
     site.shell("cat >/etc/lightcone/backup.env", f"LIGHTCONE_ADDRESS={site.addresses}\nLIGHTCONE_CERTS=/etc/lightcone/tls/backup\n")
@@ -77,7 +81,7 @@ def deploy(site: Deployment) -> None:
     initialize(site)
     for line in ("keyspace create shop --split-at order/ --split-at seat/ --split-at tickets --provenance on", f"kv incr shop tickets {TICKETS}",
                  "outbox topics create shop mail", "outbox topics create shop lapse",
-                 "grant add app writer shop", "grant add backup admin", "grant add oncall operator"):
+                 "grant add app writer shop", f"grant add 'group:idp:{GROUP}' writer shop", "grant add backup admin", "grant add oncall operator"):
         site.cli(line)
     open_shop(site)
     until("six scraped nodes", lambda: len(site.prometheus.query("up == 1")) == 6)
@@ -200,6 +204,46 @@ def certificate_rotation(site: Deployment) -> None:
         assert "the node rejected your certificate" in site.cli(f"whoami --address {node.rpc} --certs retired", code=1)
     site.wait_healthy()
     site.app.wait_for_messages()
+
+
+def signing_key_rotation(site: Deployment) -> None:
+    """Replaces the identity provider's key while signed-in users buy, and while the CLI watches with a token of the old key."""
+    def change(event: str, action: Callable[[], None]) -> None:
+        def counts() -> list[int]:
+            return [site.journal(it.unit).count(f"event={event}") for it in site.nodes]
+        before = counts()
+        action()
+        until(f"{event} on every node", lambda: all(now > then for now, then in zip(counts(), before)))
+        site.app.advance()
+
+    def whoami(token: str, node: Node, code: int = 0) -> str:
+        return site.shell(f"LIGHTCONE_TOKEN={token} lightcone whoami --address {node.rpc} --certs {CERTS}", code=code)
+
+    def watch_sees_all_orders() -> None:
+        orders = site.app.paid - earlier
+        until("the orders in the watch", lambda: orders <= set(re.findall(rb"order/(\d+)", site.journal("lightcone-orders").encode())))
+
+    provider, old, new = site.sign_on.provider, site.sign_on.provider.key, Key("ES256")
+    retired = provider.token("ann@example.com")
+    site.shell(f"systemd-run --unit=lightcone-orders --same-dir -E LIGHTCONE_ADDRESS -E LIGHTCONE_CERTS=/srv/{CERTS} "
+               f"-E LIGHTCONE_TOKEN_FILE=/srv/{TOKEN} lightcone watch shop --prefix order/")
+    site.supervise("lightcone-orders")
+    until("the start of the watch", lambda: "order/" in site.journal("lightcone-orders"))
+    site.app.advance()
+    earlier = site.app.paid.copy()
+
+    def break_files() -> None:
+        for folder in provider.folders:
+            replace_file(folder / "idp.json", "<html>502 Bad Gateway</html>")
+    change("sso.reload.refused", break_files)
+    change("sso.keys.loaded", lambda: provider.publish(old, new))
+    site.sign_on.sign_with(new)
+    assert all("idp:ann@example.com" in whoami(retired, it) for it in site.nodes)
+    change("sso.keys.loaded", lambda: provider.publish(new))
+    assert all("signing key" in whoami(retired, it, code=1) for it in site.nodes)
+    site.app.advance()
+    watch_sees_all_orders()
+    site.stop("lightcone-orders")
 
 
 def node_replacement(site: Deployment) -> None:

@@ -60,6 +60,7 @@ static const struct rule LOG_TEXTS[] = {
     {"daemon.reloaded", "log_level"},
     {"encryption.*", "key_id from to"},
     {"config.*", "setting option"},
+    {"sso.keys.loaded", "keys skipped"},
     {"tls.loaded tls.expires tls.expired", "certificate at expires"},
     {NULL, NULL},
 };
