@@ -99,13 +99,15 @@ static struct access_span span_of(struct grant *grant) {
 
 // Spans come in order.
 static void add_range(struct ranges *self, struct access_span span) {
-    struct access_span *last = self->count > 0 ? &self->items[self->count - 1] : NULL;
-    if (last != NULL && last->keyspace == span.keyspace &&
-        (shard_before_end(span.start, last->end) || slice_equal(span.start, last->end))) {
-        last->end = later_end(last->end, span.end);
-    } else {
-        self->items[self->count++] = span;
+    if (self->count > 0) {
+        struct access_span *last = &self->items[self->count - 1];
+        if (last->keyspace == span.keyspace &&
+            (shard_before_end(span.start, last->end) || slice_equal(span.start, last->end))) {
+            last->end = later_end(last->end, span.end);
+            return;
+        }
     }
+    self->items[self->count++] = span;
 }
 
 // Returns the first range of the keyspace that ends behind the key, or NULL.
