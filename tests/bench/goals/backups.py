@@ -50,6 +50,8 @@ def of_many_shards(arguments: argparse.Namespace) -> Iterator[Ratio]:
                 write(peer, "original", rows[first:first + 100])
         sides = alternate(lambda: back_up(ours), lambda: back_up(theirs), arguments.rounds)
         memory = [[baseline.memory_of(peer)] for peer in (ours, theirs)]
+        for peer in ours, theirs:
+            expect("shards after the backups", len(peer.cluster.shards("original", peer.cluster.nodes[0], limit=len(rows), timeout=60)), len(rows))
         restore(ours)
         expect("the restored rows", list(ours.rows("restored", b"", b"")), rows)
         cli(theirs, "backup", "verify", f"{theirs.cluster.directory.name}/backups")
