@@ -66,6 +66,9 @@ class GrowthTest(PartsCase):
     def test_commands(self):
         self.check_parts({"commands": 10, "query": 10, "restore": 4, "feed": 6, "migrate": 1}, 0.01)
 
+    def test_encrypted_nodes(self):
+        self.check_parts({"encrypted": 14}, 0.01)
+
 
 class OtherPartsTest(PartsCase):
     def test_queues(self):

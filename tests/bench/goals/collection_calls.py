@@ -19,6 +19,7 @@ from goals.ratio import Ratio
 from measure import Result, cpu_seconds, settle
 
 TIMED = ["get", "lookup", "page", "count", "update"]
+PAGE = 100
 INSERTS_SHARE = 20  # of the large size
 
 
@@ -33,14 +34,14 @@ def run_calls(site: Site, language: str, operation: str, numbers: range, seconds
     settle(site.peer.pids, 5)
     before = cpu_seconds(site.peer.pids)
     result = json.loads(output_of("env", *command, f"lightcone://{site.peer.address}/shop", operation, *words))
-    units = site.city_size if operation == "count" else 1
+    units = {"count": site.city_size, "page": min(PAGE, site.city_size)}.get(operation, 1)
     return growth.cost_of(result["ops_s"] * units, 1e6 * (cpu_seconds(site.peer.pids) - before) / result["calls"] / units,
                           result["client_cpu_us_per_op"] / units)
 
 
 def run_language(site: Site, language: str, arguments: argparse.Namespace) -> dict[str, Result]:
     """Leaves the collection with the documents that it had."""
-    steps = {f"{language}: {operation}, per {'document' if operation == 'count' else 'call'}":
+    steps = {f"{language}: {operation}, per {'document' if operation in ('count', 'page') else 'call'}":
              run_calls(site, language, operation, range(site.size), arguments.seconds) for operation in TIMED}
     added = range(site.size, site.size + arguments.keys // INSERTS_SHARE)
     for operation, count in ("insert", added.stop), ("delete", site.size):

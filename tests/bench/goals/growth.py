@@ -68,9 +68,9 @@ def sizes(arguments: argparse.Namespace) -> tuple[int, int]:
 
 
 @contextlib.contextmanager
-def two_sites(arguments: argparse.Namespace, prepare: Callable[[Site], object]) -> Iterator[list[Site]]:
+def two_sites(arguments: argparse.Namespace, prepare: Callable[[Site], object], settings: str = "") -> Iterator[list[Site]]:
     with contextlib.ExitStack() as stack:
-        sites = [Site(stack.enter_context(baseline.current()), size) for size in sizes(arguments)]
+        sites = [Site(stack.enter_context(baseline.current(settings=settings)), size) for size in sizes(arguments)]
         for site in sites:
             prepare(site)
         yield sites

@@ -8,8 +8,8 @@ import time
 from collections.abc import Callable, Collection, Iterator
 from typing import NamedTuple
 
-from goals import (backups, bulk, capacity, clients, collection_calls, collection_commands, feeds, indexes, migration, queues, restores, tenants,
-                   transactions, yielding)
+from goals import (backups, bulk, capacity, clients, collection_calls, collection_commands, encryption, feeds, indexes, migration, queues, restores,
+                   tenants, transactions, yielding)
 from goals.ratio import HEADER, Ratio
 from measure import Result, busy_seconds
 from peers import child_seconds
@@ -39,6 +39,7 @@ PARTS = {
     "restore": Part(restores.of_a_tenant),
     "feed": Part(feeds.to_each_sink, feeds.SINKS),
     "migrate": Part(migration.of_a_node),
+    "encrypted": Part(encryption.on_encrypted_nodes),
     "go": Part(clients.go_beside_c),
     "lone": Part(clients.lone_calls),
     "nodes": Part(capacity.of_more_nodes),
@@ -50,7 +51,7 @@ GROUPS = {
     "headline": ["follower", "locks:one-node", "mongodb", "etcd:transfer-1", "etcd:zipf-1", "etcd:transfer-8", "etcd:zipf-8",
                  *(f"languages:{row}" for row in ("js-scan", "js-scan-aged", "python-get", "python-put", "python-transfer")),
                  "bulk:count", "bulk:range-delete", "backups", "index", "memory", "bystander"],
-    "growth": ["calls", "commands", "query", "restore", "feed", "migrate"],
+    "growth": ["calls", "commands", "query", "restore", "feed", "migrate", "encrypted"],
     "all": list(PARTS),
 }
 CHOICES = (f"Groups: {', '.join(GROUPS)}. Parts, with their rows: "
