@@ -95,6 +95,13 @@ class TokenTest(SsoCase):
                           ["idp:ann@example.com", "group:idp:Équipe EU"]))
         self.assertRegex(self.signed_in(token, "whoami").stdout, r"single sign-on, expires: 2\d\d\d-")
 
+    def test_an_audited_grant_of_a_group_records_its_members(self) -> None:
+        self.as_root("grant", "add", "idp:Sam Lee", "reader", "shop")
+        self.as_root("grant", "add", "group:idp:Support", "reader", "shop", "--prefix", "customer/", "--audit")
+        for groups in (["Everyone"], ["Everyone", "Support"]):
+            self.data.Read(pb.ReadRequest(keyspace="shop", keys=[b"customer/17"]), timeout=60, **bearer(self.idp.token("Sam Lee", groups=groups)))
+        self.assertEqual([it["user"] for it in lines(self.node, "audit.access")], ["idp:Sam Lee"])
+
     def test_a_claim_cannot_name_another_kind_of_user(self) -> None:
         self.as_root("grant", "add", "app", "admin")
         self.as_root("grant", "add", "group:idp:dba", "admin")
