@@ -77,13 +77,13 @@ static enum status take_grantee(const char *name, struct catalog_grant *out, str
 static enum status check_version(struct admin_call *call, const struct catalog_grant *grant,
                                  struct err *err) {
     const char *novelty = catalog_grant_novelty(grant);
-    if (novelty == NULL ||
-        catalog_cluster_version(node_core_catalog(admin__core(call))) >= CLUSTER_VERSION_14) {
+    if (novelty == NULL || catalog_cluster_version(node_core_catalog(admin__core(call))) >=
+                               CLUSTER_VERSION_GRANT_OPTIONS) {
         return STATUS_OK;
     }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "%s requires cluster version %d: run `lightcone cluster upgrade`", novelty,
-                   CLUSTER_VERSION_14);
+                   CLUSTER_VERSION_GRANT_OPTIONS);
 }
 
 // The catalog keeps a consumer's topic in place of the prefix.

@@ -21,7 +21,10 @@ struct identity;
 // The envelope of the file (codec_seal). Its payload begins with the version that programs need.
 enum { IDENTITY_FORMAT = 2, IDENTITY_FORMAT_KIND = 'I', IDENTITY_SIZE_MAX = 16 << 10 };
 // An encrypted directory has another kind, and needs that version even before it has a cluster.
-enum { IDENTITY_FORMAT_KIND_ENCRYPTED = 'E', IDENTITY_ENCRYPTED_VERSION = CLUSTER_VERSION_14 };
+enum {
+    IDENTITY_FORMAT_KIND_ENCRYPTED = 'E',
+    IDENTITY_ENCRYPTED_VERSION = CLUSTER_VERSION_ENCRYPTION
+};
 
 // Opens a data directory, creating it (not its parents) and its identity when there is none, and
 // raises the boot number. err names the directory or file and what is wrong with it:

@@ -56,7 +56,7 @@ static enum cli_exit check_audit(struct cli *cli) {
     const Lightcone__V1__ClusterStatusResponse *status =
         ASK(cli, ClusterStatus, NULL, NULL, .direct = true);
     if (status == NULL) { return cli->failure; }
-    if (status->cluster_version >= CLUSTER_VERSION_14) { return CLI_OK; }
+    if (status->cluster_version >= CLUSTER_VERSION_GRANT_OPTIONS) { return CLI_OK; }
     return cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
                          "auditing a grant requires cluster version 14",
                          "lightcone cluster upgrade");

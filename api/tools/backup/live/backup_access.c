@@ -63,11 +63,11 @@ static enum status check_version(const struct session *session, const json_t *gr
         const Lightcone__V1__ClusterStatusResponse *status =
             CALL(session, ClusterStatus, NULL, err, CALL_RETRY);
         if (status == NULL) { return err->status; }
-        if (status->cluster_version >= CLUSTER_VERSION_14) { break; }
+        if (status->cluster_version >= CLUSTER_VERSION_GRANT_OPTIONS) { break; }
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "the audited grant of %.80s requires cluster version %d: run "
                        "`lightcone cluster upgrade`",
-                       backup_json_text(it, "user"), CLUSTER_VERSION_14);
+                       backup_json_text(it, "user"), CLUSTER_VERSION_GRANT_OPTIONS);
     }
     return STATUS_OK;
 }
