@@ -11,8 +11,9 @@ enum {
     BATCH_NS = 2000000,     // how long changes accumulate once the budget is spent
     RECHECK_NS = 20000000,  // while a reader waits for the replica's progress
     // What tending a shard's readers takes from the budget.
-    SHARD_COST_NS = 25000,
-    READER_COST_NS = 10000,
+    SHARD_COST_NS = 5000,
+    READER_COST_NS = 500,
+    PAGE_COST_NS = 25000,
     VERSION_COST_NS = 50000,
 };
 
@@ -106,7 +107,7 @@ static void on_version(void *ctx, struct shard_id id, struct slice key, struct h
         trim_notes(shard);
     }
     if (shard->awaited) {
-        shard->version_count++;
+        shard->cost_ns += VERSION_COST_NS;
         wake_readers(shard);
     }
     changes__share_soon(shard);
@@ -153,7 +154,9 @@ static uint64_t tend(struct changes_reader *reader, const struct replica *replic
     const uint64_t due_ns = reader->asked_ns + COMMAND_WATCH_HOLD_NS;
     if (reader->waits && !reader->has_yielded) {
         changes__serve(reader, state_for(reader, hold), now_ns >= due_ns);
+        if (!reader->waits) { shard->cost_ns += PAGE_COST_NS; }
     }
+    shard->cost_ns += READER_COST_NS;
     changes__window_shrink(reader->window);
     if (reader->has_yielded) {
         timer_by(shard->changes->config.timers, &shard->next_turn, now_ns + 1);
@@ -182,15 +185,14 @@ static void on_timer(void *ctx) {
         return;
     }
     const enum replica_hold hold = follow(shard, replica);
-    changes__spend(self, SHARD_COST_NS + (uint64_t)HASH_COUNT(shard->readers) * READER_COST_NS +
-                             (uint64_t)shard->version_count * VERSION_COST_NS);
-    shard->version_count = 0;
     shard->urgent = shard->awaited = shard->is_woken = false;
     timer_by(self->config.timers, &shard->timer, shard->asked_ns + CHANGES_KEPT_NS);
     for (struct changes_reader *next, *reader = shard->readers; reader != NULL; reader = next) {
         next = reader->hh.next;
         timer_by(self->config.timers, &shard->timer, tend(reader, replica, hold, now_ns));
     }
+    changes__spend(self, SHARD_COST_NS + shard->cost_ns);
+    shard->cost_ns = 0;
     if (shard->urgent) { replica_await_progress(replica, REPLICA_LISTENER_WATCHES); }
     trim_notes(shard);
     mvcc_reader_destroy(self->cache_reader);  // it would keep its files on the disk

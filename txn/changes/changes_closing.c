@@ -12,7 +12,7 @@
 #include "dataplane/replica/replica_progress.h"
 #include "txn/changes/changes_internal.h"
 
-enum { BURST_NS = 50000000, MESSAGE_COST_NS = 100000 };
+enum { BURST_NS = 50000000, MESSAGE_COST_NS = 50000 };
 
 // --- The budget ---
 

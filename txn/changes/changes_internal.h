@@ -92,7 +92,7 @@ struct changes_shard {
     bool awaited;               // some reader waits
     bool is_woken;              // the timer has been set for a write or for progress
     bool on_demand;             // a reader has asked to be served outside the budget
-    uint32_t version_count;     // since the readers were last tended
+    uint64_t cost_ns;           // not yet taken from the budget
     struct hlc_ts demanded;     // the highest need that this node's clock has reached
     struct hlc_ts relayed;      // follower: the highest need that it has passed on
     struct hlc_ts owed;         // leader: the highest need that it has as a standby

@@ -26,6 +26,19 @@ TEST(test_a_change_waits_for_no_timer_at_any_node) {
     assert_int_not_equal(mark_count("changes.need_relayed"), 0);
 }
 
+// Regression: the feeds of closed watches, which linger for seconds, used up the budget.
+TEST(test_closed_watches_do_not_delay_changes) {
+    for (uint32_t i = 0; i < 50; i++) {
+        open_at(3, 0);
+        watch_close(watch);
+    }
+    open_at(3, 0);
+    for (uint32_t i = 0; i < 200; i++) {
+        (void)put(KEY("c"), "1");
+        assert_string_equal(within(1), "1");
+    }
+}
+
 TEST(test_a_watch_from_now_starts_without_a_timer) {
     for (uint32_t node = 1; node <= WORLD_NODES; node++) {
         world_run(world, 3003);
@@ -75,20 +88,27 @@ TEST(test_messages_do_not_multiply_with_the_watches) {
 }
 
 TEST(test_a_node_that_has_spent_its_budget_serves_changes_in_batches) {
-    struct watch *watches[100];
-    for (size_t i = 0; i < 100; i++) {
+    enum { WATCHES = 300, WRITES = 16 };
+    struct watch *watches[WATCHES];
+    for (size_t i = 0; i < WATCHES; i++) {
         open_at(3, 0);
         watches[i] = watch;
     }
+    world_run(world, 100);
     const uint64_t before = mark_count("changes.need_relayed");
-    uint64_t last = 0;
-    for (uint32_t ms = 0; ms < 260; ms++) {
-        if (ms < 200) { last = put(KEY("c"), "1"); }
-        world_run(world, ms < 200 ? 0 : 1);
-        for (size_t i = 0; i < 100; i++) {
-            for (struct command_change change; watch_next(watches[i], &change);) {}
+    uint32_t changes = 0;
+    for (uint32_t ms = 0; ms < WRITES + 60; ms++) {
+        if (ms < WRITES) {
+            (void)put(KEY("c"), "1");
+        } else {
+            world_run(world, 1);
+        }
+        for (size_t i = 0; i < WATCHES; i++) {
+            for (struct command_change change; watch_next(watches[i], &change);) {
+                changes++;
+            }
         }
     }
-    assert_in_range(mark_count("changes.need_relayed") - before, 0, 50);
-    assert_true(watch_resolved(watches[0]).v >= last);
+    assert_in_range(mark_count("changes.need_relayed") - before, 1, WRITES / 2);
+    assert_int_equal(changes, WATCHES * WRITES);
 }
