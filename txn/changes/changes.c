@@ -184,6 +184,8 @@ static void on_timer(void *ctx) {
         shard_destroy(self, shard);
         return;
     }
+    // Following may close more, which must not wake the shard again within this turn.
+    shard->is_woken = true;
     const enum replica_hold hold = follow(shard, replica);
     shard->urgent = shard->awaited = shard->is_woken = false;
     timer_by(self->config.timers, &shard->timer, shard->asked_ns + CHANGES_KEPT_NS);
