@@ -54,6 +54,7 @@ test('a scanned row acts as a plain pair with hidden fields', async () => {
   const plain = rows.map(({ key, value }) => [key, value]);
   assert.deepEqual([pairs.map((it) => [...it]), pairs.map((it) => it.slice())], [plain, plain]);
   assert.deepEqual([Array.isArray(pairs[0]), Object.keys(pairs[0])], [true, ['0', '1']]);
+  assert.equal(new Proxy(pairs[0], {}).version, rows[0].version);
   assert.deepEqual([inspect(pairs), JSON.stringify(pairs)], [inspect(plain), JSON.stringify(plain)]);
   assert.equal(structuredClone(pairs).flat().length, 4);
   for (const name of ['key', 'value', 'expiresAt', 'version', 'others']) assert.deepEqual(pairs.map((it) => it[name]), rows.map((it) => it[name]));

@@ -16,29 +16,29 @@ const rowsOf = (keys, rows) => rows.map((row, i) => (row.found ? serializable(fi
 const valuesOf = (keys, rows) => rows.map((row) => (row.found ? row.value : undefined));
 
 // A [key, value] pair whose fields are not enumerable. Defining them on a plain array would double the cost of a scan.
+// They have symbols for keys, because private fields cannot be read through a Proxy.
+const [EXPIRES_AT, VERSION, OTHERS] = ['expiresAt', 'version', 'others'].map((name) => Symbol(name));
 class ScannedRow extends Array {
-  #expiresAt;
-  #version;
-  #others;
-
   constructor({ key, value, expiresAt, version, others }) {
     super(2);
     this[0] = key;
     this[1] = value;
-    this.#expiresAt = expiresAt;
-    this.#version = version;
-    this.#others = othersOf(others);
+    this[EXPIRES_AT] = expiresAt;
+    this[VERSION] = version;
+    this[OTHERS] = othersOf(others);
   }
 
   get key() { return this[0]; }
 
   get value() { return this[1]; }
 
-  get expiresAt() { return this.#expiresAt; }
+  get expiresAt() { return this[EXPIRES_AT]; }
 
-  get version() { return this.#version; }
+  get version() { return this[VERSION]; }
 
-  get others() { return this.#others; }
+  get others() { return this[OTHERS]; }
+
+  [Symbol.for('nodejs.util.inspect.custom')]() { return [this[0], this[1]]; }
 }
 // So that it prints as an array, and `map` and `slice` return plain ones.
 Object.defineProperty(ScannedRow.prototype, 'constructor', { value: Array });
