@@ -91,7 +91,7 @@ func (db *DB) lock(ctx context.Context, key string, options LockOptions) (*Lock,
 		if err.Status != ErrLockBusy && !err.retryable() || !time.Now().Before(end) {
 			return nil, withoutDoubt(err)
 		}
-		if err.Status != ErrLockBusy { // After a lost race, the node's queue waits for this call.
+		if err.Status != ErrLockBusy || l.token != 0 { // After a lost race, the node's queue waits for this call.
 			sleep(ctx.Done(), jitter(4))
 		}
 	}
