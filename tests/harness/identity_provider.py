@@ -60,6 +60,7 @@ class IdentityProvider:
         self.folders, self.key = folders, Key()
         for folder in folders:
             folder.mkdir(exist_ok=True)
+            folder.chmod(0o755)  # Nodes may run as another user.
             replace_file(folder / "providers.yaml", f"idp:\n  issuer: {self.ISSUER}\n  audience: {self.AUDIENCE}\n  jwks_file: idp.json\n")
         self.publish(self.key)
 

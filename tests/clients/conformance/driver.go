@@ -52,6 +52,7 @@ type order struct {
 	TxnID               binary               `json:"txn_id"`
 	ForUpdate           bool                 `json:"for_update"`
 	TimeoutMs           time.Duration        `json:"timeout_ms"`
+	TokenFile           string               `json:"token_file"`
 	WaitMs              time.Duration        `json:"wait_ms"`
 	TTLMs               *time.Duration       `json:"ttl_ms"`
 	NotBeforeMs         *int64               `json:"not_before_ms"`
@@ -190,7 +191,7 @@ func serve(o order) (_ answer, err error) {
 	ctx := lightcone.ContextWithNote(ctx, o.Note)
 	switch o.Op {
 	case "connect":
-		db, err = lightcone.Open(o.URL, lightcone.WithTimeout(o.TimeoutMs*time.Millisecond), lightcone.WithToken(o.Token))
+		db, err = lightcone.Open(o.URL, lightcone.WithTimeout(o.TimeoutMs*time.Millisecond), lightcone.WithToken(o.Token), lightcone.WithTokenFile(o.TokenFile))
 		return nil, err
 	case "disconnect":
 		objects = map[string]object{}

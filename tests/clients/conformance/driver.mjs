@@ -105,7 +105,7 @@ async function attempt(txn) {
 
 const calls = {
   async connect(order) {
-    db = await lightcone.connect(order.url, { timeoutMs: order.timeout_ms, token: order.token });
+    db = await lightcone.connect(order.url, { timeoutMs: order.timeout_ms, token: order.token, tokenFile: order.token_file });
   },
   async disconnect() {
     const closing = db?.close();

@@ -107,7 +107,7 @@ class Driver:
 
     async def connect(self, order):
         connect = lightcone.aio.connect if IS_ASYNC else lightcone.connect
-        self.db = connect(order["url"], timeout=order["timeout_ms"] / 1000, token=order.get("token"))
+        self.db = connect(order["url"], timeout=order["timeout_ms"] / 1000, token=order.get("token"), token_file=order.get("token_file"))
 
     async def disconnect(self, order):
         db, self.db = self.db, None

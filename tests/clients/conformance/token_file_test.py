@@ -4,7 +4,7 @@ import pathlib
 import tempfile
 import time
 
-from case import BATCHED, LIBRARIES, Keyspace, add, for_clients, put
+from case import BATCHED, LIBRARIES, MIB, Keyspace, add, for_clients, put
 from cluster import cli, wait
 from identity_provider import IdentityProvider, Key, replace_file
 from log_lines import lines
@@ -23,8 +23,8 @@ class TokenFile:
     def renew(self, seconds=3600):
         replace_file(self.file, self.idp.token("app", seconds, groups=["shop"]) + "\n")
 
-    def sign_in(self):
-        self.db("connect", url=f"{self.url()}?tls={self.cluster.pki.anonymous()}", timeout_ms=120000)
+    def sign_in(self, **options):
+        self.db("connect", url=f"{self.url()}?tls={self.cluster.pki.anonymous()}", timeout_ms=120000, **options)
 
     def refusals(self, **fields):
         return lines(self.cluster.nodes[0], "audit.refused", **fields)
@@ -53,6 +53,26 @@ class TokenFile:
         self.assertEqual([db.next("watch")["value"] for _ in range(2)], [b"1", b"2"])
         self.assertEqual((db.next("mails")["key"], db("held", on="lock")["held"], db.increment(b"count")), (b"second", True, 2))
 
+    def test_a_scan_and_a_lock_wait_resume(self):
+        rows = {b"row%02d" % number: bytes(MIB // 2) for number in range(48)}  # more than the buffers of a stream hold
+        for key, value in rows.items():
+            self.stored.write({key: value})
+        holder = self.start("Python")
+        holder("connect", url=f"{self.url()}?tls={self.cluster.root}", timeout_ms=120000)
+        holder("lock", name="lock", key=b"lock", text="", ttl_ms=60000, wait_ms=0)
+        self.fails("INVALID_ARGUMENT", self.sign_in)
+        self.renew(6)
+        self.sign_in()
+        self.db("scan", name="scan", prefix=b"row")
+        first = self.db.next("scan")
+        self.db.send("lock", name="lock", key=b"lock", text="", ttl_ms=60000, wait_ms=120000)
+        time.sleep(1)
+        self.renew()
+        time.sleep(6.5)  # past the expiry. Most clients wait for a lock in short calls, which leave no refusal to wait for.
+        holder("close", on="lock")
+        self.assertIn("token", self.db.receive())
+        self.assertEqual([first["key"], *(key for key, _ in self.db.rest("scan"))], list(rows))
+
     def test_a_renewal_in_time_causes_no_refusal(self):
         self.fails("INVALID_ARGUMENT", self.sign_in)
         self.renew(6)
@@ -67,8 +87,9 @@ class TokenFile:
         self.assertEqual(self.refusals(), [])
 
     def test_a_refusal_is_final_until_the_file_changes(self):
+        self.file = self.file.with_name("option")  # It overrides the environment's file, which is missing.
         self.renew()
-        self.sign_in()
+        self.sign_in(**{"token": f"file:{self.file}"} if self.client in ("C", "BatchedC") else {"token_file": str(self.file)})
         self.db.commit(put(b"a", b"1"))
         self.file.write_text("")
         time.sleep(1.1)
