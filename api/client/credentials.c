@@ -2,9 +2,11 @@
 // The files are stamped before they are read: one that changes meanwhile is read again next time.
 #include "api/client/client_internal.h"
 #include "api/client/link.h"
+#include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
+#include <grpc/grpc_security.h>
 #include <openssl/crypto.h>
 
 #include <ctype.h>

@@ -10,7 +10,6 @@
 #include "dataplane/tls/tls_set.h"
 
 #include <grpc/grpc.h>
-#include <grpc/grpc_security.h>
 
 #include <limits.h>
 #include <pthread.h>
@@ -64,9 +63,9 @@ struct lc_credentials {
     int64_t rejected_s;       // when the files with these stamps last failed the check, or 0
     atomic_uint certificate;  // counts the client certificates so far, from 1
     char *token;
-    grpc_call_credentials *bearer;   // of `token`; made on first use, when gRPC is running
-    _Atomic uint64_t token_read_ns;  // like `renewals`, it may be read without the mutex
-    atomic_uint renewals;            // counts the changes of the token
+    struct grpc_call_credentials *bearer;  // of `token`; made on first use, when gRPC is running
+    _Atomic uint64_t token_read_ns;        // like `renewals`, it may be read without the mutex
+    atomic_uint renewals;                  // counts the changes of the token
 };
 
 // Takes certs and token as lc_connect_tls does. Call lc__credentials_deinit after a failure, too.
