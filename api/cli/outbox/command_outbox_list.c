@@ -50,6 +50,22 @@ static const Lightcone__V1__TopicTally *find_tally(
     return NULL;
 }
 
+// A consumer may count its own topics, but not the whole keyspace.
+static const Lightcone__V1__OutboxTallyResponse *tally_topic(struct cli *cli,
+                                                             const Lightcone__V1__Topic *topic) {
+    Lightcone__V1__OutboxTallyRequest request = LIGHTCONE__V1__OUTBOX_TALLY_REQUEST__INIT;
+    request.keyspace = topic->keyspace;
+    request.topic = topic->name;
+    struct err err;
+    const Lightcone__V1__OutboxTallyResponse *tallies =
+        CALL(cli->session, OutboxTally, &request, &err);
+    if (tallies == NULL) {
+        cli_warn(cli, "cannot count the pending messages in %s, topic %s: %s", topic->keyspace,
+                 topic->name, err.message);
+    }
+    return tallies;
+}
+
 static void print(struct cli *cli, const Lightcone__V1__TopicListResponse *list) {
     const Lightcone__V1__OutboxTallyResponse *tallies = NULL;
     struct err err = {0};
@@ -61,12 +77,16 @@ static void print(struct cli *cli, const Lightcone__V1__TopicListResponse *list)
             Lightcone__V1__OutboxTallyRequest request = LIGHTCONE__V1__OUTBOX_TALLY_REQUEST__INIT;
             request.keyspace = topic->keyspace;
             tallies = CALL(cli->session, OutboxTally, &request, &err);
-            if (tallies == NULL) {
+            if (tallies == NULL && err.status != STATUS_PERMISSION_DENIED) {
                 cli_warn(cli, "cannot count the pending messages in %s: %s", topic->keyspace,
                          err.message);
             }
         }
-        describe(columns_row(out), topic, find_tally(tallies, topic->name), &err);
+        const Lightcone__V1__OutboxTallyResponse *found = tallies;
+        if (found == NULL && err.status == STATUS_PERMISSION_DENIED) {
+            found = tally_topic(cli, topic);
+        }
+        describe(columns_row(out), topic, find_tally(found, topic->name), &err);
     }
     columns_show(out, "topics", NULL,
                  "KEYSPACE, TOPIC, >WAITING, >SIZE, >OLDEST, >DEAD, >CONSUMERS, ~KEYS");

@@ -40,6 +40,9 @@ class ConsumerTest(RoleCase):
         for topic, key in ("mail", b"first"), ("mail", b"second"), ("mail2", b"foreign"):
             self.emit(topic, key)
 
+        listed = cli("--certs", str(self.cluster.pki.client("mailer")), "outbox", "topics", "list", "shop", address=self.node.rpc)
+        self.assertRegex(listed.stdout, r"\nshop +mail +2 ")
+
         def consume(topic: str) -> str:
             waiting = self.caller(self.cluster.root).call(OUTBOX + "Show", pb.OutboxShowRequest(keyspace="shop", topic=topic)).effects[0]
             done = pb.EffectRef(topic=topic, key=waiting.effect.key, position=waiting.position)
@@ -129,6 +132,14 @@ class RunnerTest(RoleCase):
         self.catch_up()
         self.assertEqual(self.audited("audit.refused", user="runner"), [])
         self.assertEqual(self.beyond_any_user(runner) - self.beyond_any_user(self.user("reader", "reader", "shop")), always | {"Admin/GrantList"})
+        predecessor = pb.WatchRequest(keyspace_id=keyspaces["shop"], allow_deleted=True)
+        self.assertEqual(runner.status(DATA + "Watch", predecessor), "OK")
         for name in "one", "mail":
             self.command(f"job delete {name}")
         self.assertEqual(reach(), set())
+
+        # A later job has nothing to do with the deleted keyspace of the same name.
+        self.command(f"job create backup later --keyspace shop --to {folder}/later --interval 1s")
+        self.catch_up()
+        self.assertEqual(reach(), {"read shop eu/", "read shop us/", "consume shop", "grants"})
+        self.assertEqual(Stream(runner, DATA + "Watch", predecessor).end()[0], "NOT_FOUND")
