@@ -61,7 +61,7 @@ static void fail_by_node(struct admin_call *call, const struct node_upgrade_call
             (void)snprintf(text, sizeof(text),
                            "node %" PRIu32
                            " is unreachable: start it, or exclude it (--without %" PRIu32
-                           ") if it is permanently lost",
+                           ") if it is permanently lost, or is encrypted and waits to join",
                            node->id.v, node->id.v);
         }
         break;

@@ -212,6 +212,7 @@ class UpgradeTest(RollingCase):
             first.program = NEW
             first.start()
             late.start()
+            wait(lambda: "is encrypted and waits to join" in upgrade(first).stderr)
             wait(lambda: upgrade(first, "--without", "2").returncode == 0)
             line(late, "node.ready")
             assert_refused()
