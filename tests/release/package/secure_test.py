@@ -145,6 +145,8 @@ class Secure(unittest.TestCase):
 
     def test_5_logrotate_turns_the_audit_file_over_without_a_gap(self):
         self.root.install("logrotate")
+        self.assertIn("log files >= 104857600 are rotated earlier", self.root.run("sh", "-c", "logrotate --debug /etc/logrotate.d/lightcone 2>&1"))
+        self.assertEqual(self.root.run("systemctl", "show", "--value", "--property=LogRateLimitIntervalUSec", "lightcone").strip(), "1ms")
         self.trio.lightcone("--address", ADDRESSES[0], "grant", "add", "ann", "operator")
         self.root.run("logrotate", "--force", "/etc/logrotate.d/lightcone")
         until("the new file", lambda: self.root.succeeds("test", "-e", AUDIT_FILES[0]))
