@@ -105,6 +105,27 @@ void keyring_close(struct keyring *self) {
     mem_free(self);
 }
 
+// The two IDs differ while a rotation is incomplete.
+static bool uses_key(const struct keyring *self, uint32_t id) {
+    return id == self->master_id || id == codec_load_u32(self->record + ID_OFFSET);
+}
+
+enum status keyring_check_rotation(const struct keyring *self, const struct master_keys *keys,
+                                   struct err *err) {
+    for (uint32_t i = 0; i < keys->count; i++) {
+        if (uses_key(self, cipher_key_id(&keys->items[i]))) { return STATUS_OK; }
+    }
+    for (uint32_t i = 0; i < keys->lost_count; i++) {
+        if (uses_key(self, keys->lost_ids[i])) { return STATUS_OK; }
+    }
+    const uint32_t id = self->master_id;
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "encryption.key_file lacks master key %08" PRIx32
+                   ", which the node uses; add it as another line, or if no copy is left, add the "
+                   "line `lost %08" PRIx32 "`",
+                   id, id);
+}
+
 static enum status store_record(const struct keyring *self, const char *name, struct err *err) {
     uint8_t stored[RECORD_SIZE];
     if (read_record(self, name, stored) == NULL && memcmp(stored, self->record, RECORD_SIZE) == 0) {

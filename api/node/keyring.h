@@ -23,6 +23,10 @@ NODISCARD enum status keyring_open(const struct identity *identity, const struct
 // NULL is allowed.
 void keyring_close(struct keyring *self);
 
+// Returns STATUS_FAILED_PRECONDITION unless `keys` has the present master key, or declares it lost.
+// Any other file was probably installed by mistake, so nobody may have saved its key.
+NODISCARD enum status keyring_check_rotation(const struct keyring *self,
+                                             const struct master_keys *keys, struct err *err);
 // Makes both files hold the data key under `master`. Writes only those that differ, so it also
 // replaces a lost one. After STATUS_IO or STATUS_NO_SPACE, call it again.
 NODISCARD enum status keyring_store(struct keyring *self, const struct cipher_key *master,

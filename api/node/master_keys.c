@@ -67,8 +67,29 @@ static const char *mistake_in(struct slice line) {
     return NULL;
 }
 
+#define LOST SLICE_LITERAL("lost ")
+
+static enum status add_lost(struct slice line, uint32_t number, struct master_keys *out,
+                            struct err *err) {
+    char digits[sizeof("01234567")] = "";
+    if (line.size == LOST.size + sizeof(digits) - 1) {
+        memcpy(digits, line.data + LOST.size, sizeof(digits) - 1);
+    }
+    if (strspn(digits, "0123456789abcdefABCDEF") != sizeof(digits) - 1) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "line %u: expected `lost` and a key's ID of 8 hex digits", number);
+    }
+    if (out->lost_count == MASTER_KEYS_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "has more than %d `lost` lines",
+                       MASTER_KEYS_MAX);
+    }
+    out->lost_ids[out->lost_count++] = (uint32_t)strtoul(digits, NULL, 16);
+    return STATUS_OK;
+}
+
 static enum status add_key(struct slice line, uint32_t number, struct master_keys *out,
                            struct err *err) {
+    if (slice_has_prefix(line, LOST)) { return add_lost(line, number, out, err); }
     if (out->count == MASTER_KEYS_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "has more than %d keys; remove the oldest",
                        MASTER_KEYS_MAX);
@@ -125,6 +146,7 @@ enum status master_keys_parse(struct slice text, struct master_keys *out, struct
         text = slice_make(text.data + mark.size, text.size - mark.size);
     }
     out->count = 0;
+    out->lost_count = 0;
     enum status st = check_is_text(text, err);
     for (uint32_t number = 1; st == STATUS_OK && text.size > 0; number++) {
         const struct slice line = take_line(&text);

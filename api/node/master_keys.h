@@ -14,9 +14,12 @@ enum { MASTER_KEYS_MAX = 64 };
 struct master_keys {
     uint32_t count;                            // at least 1
     struct cipher_key items[MASTER_KEYS_MAX];  // newest first
+    uint32_t lost_count;
+    uint32_t lost_ids[MASTER_KEYS_MAX];  // keys that a running node may replace without seeing them
 };
 
-// Expects one key per line, in hex or base64. Ignores blank lines, comments and surrounding space.
+// Expects one key per line, in hex or base64, or `lost ID`. Ignores blank lines, comments and
+// surrounding space.
 // Returns STATUS_INVALID_ARGUMENT, with the line and the likely mistake, for anything else.
 NODISCARD enum status master_keys_parse(struct slice text, struct master_keys *out,
                                         struct err *err);

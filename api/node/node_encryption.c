@@ -1,6 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-// A running node rotates even if its old key is no longer in the file. Refusing would leave an
-// operator who has overwritten the only copy with a cluster that can never restart.
 #include "api/node/node_encryption.h"
 
 #include "api/node/keyring.h"
@@ -45,12 +43,14 @@ void node_encryption_reload(struct node *self, bool is_requested) {
     struct master_keys keys;
     struct err err = {0};
     enum status st = master_keys_read(self->options.key_file, self->data_dir, &keys, &err);
+    if (st == STATUS_OK) { st = keyring_check_rotation(self->keyring, &keys, &err); }
     if (st == STATUS_OK) { st = rotate(self, &keys.items[0], &err); }
     master_keys_deinit(&keys);
     if (st != STATUS_OK && (is_requested || strcmp(err.message, self->key_failure.message) != 0)) {
         LOG_ERROR("encryption.reload_failed", LOG_STR("reason", err.message));
     }
     self->key_failure = st == STATUS_OK ? (struct err){0} : err;
+    self->key_status = st;
 }
 
 // The first start may have crashed between the identity and the keys. `data` comes after both.

@@ -12,5 +12,6 @@ enum { NODE_KEY_ID_SIZE = sizeof("01234567") };
 // Any thread. Returns `out`, which holds the ID of the master key, or "" without encryption.
 const char *node_encryption_key_id(const struct node *self, char out[NODE_KEY_ID_SIZE]);
 // The owner's thread; it blocks on the disk. Reads the key file again, and rotates to its first
-// key. A failure keeps the present key. It is logged if it is new, or if `is_requested`.
+// key if keyring_check_rotation allows it. A failure keeps the present key, and is a health finding
+// until a reload succeeds. It is logged if it is new, or if `is_requested`.
 void node_encryption_reload(struct node *self, bool is_requested);

@@ -225,8 +225,9 @@ struct node {
     struct node_options options;
     char data_dir[NODE_PATH_SIZE_MAX];
     struct identity *identity;
-    struct keyring *keyring;  // NULL = the node is not encrypted
-    struct err key_failure;   // of the last node_encryption_reload
+    struct keyring *keyring;         // NULL = the node is not encrypted
+    struct err key_failure;          // of the last node_encryption_reload
+    _Atomic enum status key_status;  // the same, for other threads
     struct catalog_node self;
     struct join_cluster cluster;
     struct loop *loop;

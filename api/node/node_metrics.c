@@ -139,6 +139,7 @@ static void set_verdict(struct node *node, const struct node_summary *summary) {
         set(METRIC_health_problems, node_check_name(check), verdict.problems[check]);
     }
     set(METRIC_health_status, NULL, verdict.worst);
+    set(METRIC_encryption_enabled, NULL, node->keyring != NULL);
 }
 
 void node_metrics_turn(struct node_metrics *self, struct node *node, uint64_t now_ns) {

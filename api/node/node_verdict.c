@@ -3,6 +3,7 @@
 // nearly the same verdict. What only one node can know, such as its certificate, is in its own
 // verdict alone: the CLI and the alert take the worst of all nodes. A finding has the same text
 // wherever it is made, which lets the CLI drop duplicates.
+#include "api/node/node_encryption.h"
 #include "api/node/node_internal.h"
 #include "api/node/node_monitor.h"
 #include "api/proto/job.h"
@@ -48,6 +49,7 @@ static const struct {
     [NODE_CHECK_CLOCK] = {"clock", "node skew"},
     [NODE_CHECK_CLUSTER_TIME] = {"cluster_time", "node skew"},
     [NODE_CHECK_CERTIFICATE] = {"certificate", "cert show ADDRESS"},
+    [NODE_CHECK_MASTER_KEY] = {"master_key", "cluster status"},
     [NODE_CHECK_GRANTS] = {"grants", "node list"},
     [NODE_CHECK_LOCKS] = {"locks", "txn list"},
     [NODE_CHECK_RESTORE] = {"restore", "keyspace list"},
@@ -563,6 +565,24 @@ static void check_certificate(struct node_verdict *self, const struct node *node
            left_s < 0 ? "has expired" : "expires within 14 days");
 }
 
+static void check_master_key(struct node_verdict *self, const struct node *node) {
+    const enum status st = node->key_status;
+    if (st == STATUS_OK) { return; }
+    char id[NODE_KEY_ID_SIZE];
+    (void)node_encryption_key_id(node, id);
+    if (st == STATUS_FAILED_PRECONDITION) {
+        report(self, NODE_CHECK_MASTER_KEY, NODE_WARNING,
+               "node %" PRIu32 " could not restart: its key file lacks master key %s; add that "
+               "key, or see docs/how-to/encryption.md if it is lost",
+               node->self.id.v, id);
+    } else {
+        report(self, NODE_CHECK_MASTER_KEY, NODE_WARNING,
+               "node %" PRIu32 " may be unable to restart: it cannot read its key file or store "
+               "its data key; keep master key %s, and see encryption.reload_failed in its log",
+               node->self.id.v, id);
+    }
+}
+
 static void check_grants(struct node_verdict *self, const struct node *node) {
     if (node->options.tls == NULL || node_grants_are_known(node_core_grants(node->core))) {
         return;
@@ -609,5 +629,6 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
     check_followers(self, summary);
     check_time(self, node);
     check_certificate(self, node);
+    check_master_key(self, node);
     check_grants(self, node);
 }

@@ -94,6 +94,7 @@ X(GAUGE, process_max_fds, "Limit on open file descriptors.", NULL)              
 X(GAUGE, expiring_credential_used_timestamp_seconds, "Last use of an expiring credential.", NULL)  \
 X(GAUGE, certificate_expiry_timestamp_seconds, "Expiry, as Unix time.", "certificate")             \
 X(GAUGE, certificate_lifetime_seconds, "Length of the validity period.", "certificate")            \
+X(GAUGE, encryption_enabled, "1 if the node encrypts its data at rest.", NULL)                     \
 X(GAUGE, process_start_time_seconds, "Process start, as Unix time.", NULL)                         \
 X(GAUGE, quota_used_bytes, "Size of each keyspace that has a storage quota.", "keyspace")          \
 X(GAUGE, quota_limit_bytes, "The storage quota, set with --max-size.", "keyspace")                 \

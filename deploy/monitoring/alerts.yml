@@ -112,6 +112,20 @@ groups:
         annotations:
           summary: "A client of {{ $labels.instance }} uses a certificate or token that expires soon"
           runbook: docs/OPERATIONS.md#clientcredentialexpires
+      - alert: MasterKeyUnusable
+        expr: lightcone_health_problems{check="master_key"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its encryption key file, and may be unable to restart"
+          runbook: docs/OPERATIONS.md#masterkeyunusable
+      - alert: NodeNotEncrypted
+        expr: lightcone_encryption_enabled == 0 and on (job) lightcone_encryption_enabled == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} stores plaintext, although other nodes are encrypted"
+          runbook: docs/OPERATIONS.md#nodenotencrypted
       - alert: ReplicasDiffer
         expr: increase(lightcone_digest_mismatches_total[1h]) > 0
         for: 0m

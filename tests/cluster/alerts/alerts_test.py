@@ -13,6 +13,7 @@ import unittest
 import grpc
 
 from cluster import LIGHTCONE, ROOT, Cluster, cli, put, wait
+from encryption import encrypt, key_file, key_id, new_key, write_keys
 from prometheus import MONITORING, PROGRAMS, scraping
 from scrape import page, series
 from secure import SecureCluster, install, reload, tls_dir
@@ -46,12 +47,13 @@ class RulesTest(unittest.TestCase):
 
 
 class IncidentTest(unittest.TestCase):
-    def begin(self, extra="", environment=None, secure=False):
+    def begin(self, extra="", environment=None, secure=False, prepare=lambda cluster: None):
         """Starts three nodes with the keyspace `bench` in shards 16 and 17, and a Prometheus."""
         self.cluster = (SecureCluster if secure else Cluster)(3, extra=extra, http=True)
         self.variables = {"LIGHTCONE_CERTS": str(self.cluster.root)} if secure else {}
         for node in self.cluster.nodes:
             node.environment = environment or {}
+        prepare(self.cluster)
         self.enterContext(self.cluster).found().create("bench", shards=2, splits=[b"m"])
         self.nodes = self.cluster.nodes
         self.prometheus = self.enterContext(scraping(self.nodes))
@@ -219,6 +221,23 @@ class IncidentTest(unittest.TestCase):
         cli("--certs", str(pki.client("root", days=(-300, 1))), "whoami", address=node.rpc)
         self.fires("ClientCredentialExpires", node)
         self.shows("ClientCredentialExpires")
+
+    def test_a_key_file_is_lost_and_a_node_is_not_encrypted(self):
+        key = new_key()
+        self.begin(prepare=lambda cluster: [encrypt(node, key) for node in cluster.nodes])
+        node = self.nodes[2]
+        key_file(node).unlink()
+        self.fires("MasterKeyUnusable", node)
+        self.shows("MasterKeyUnusable", rf"may be unable to restart: .* master key {key_id(key)}")
+        write_keys(node, key)
+        self.ends("MasterKeyUnusable")
+        self.assertNotIn("NodeNotEncrypted", self.prometheus.firing())
+        node.kill()
+        shutil.rmtree(node.data)
+        node.config.write_text(node.config.read_text().partition("encryption.key_file")[0])
+        node.start()
+        self.fires("NodeNotEncrypted", node)
+        self.shows("NodeNotEncrypted", "only some nodes are encrypted")
 
     def test_dashboard_rules_and_docs_name_what_a_scrape_has(self):
         self.begin(secure=True)  # only then a node has the metric of its certificates

@@ -155,6 +155,24 @@ tests:
       - {expr: &ClientCredentialExpires 'count by (instance) (ALERTS{alertname="ClientCredentialExpires",alertstate="firing"})', eval_time: 179m, exp_samples: []}
       - {expr: *ClientCredentialExpires, eval_time: 299m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
       - {expr: *ClientCredentialExpires, eval_time: 301m, exp_samples: []}
+  - name: MasterKeyUnusable
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_health_problems{instance="a",check="master_key"}', values: '1x9'}
+      - {series: 'lightcone_health_problems{instance="b",check="master_key"}', values: '0x9'}
+      - {series: 'lightcone_health_problems{instance="b",check="disk"}', values: '1x9'}
+    promql_expr_test:
+      - {expr: &MasterKeyUnusable 'count by (instance) (ALERTS{alertname="MasterKeyUnusable",alertstate="firing"})', eval_time: 30s, exp_samples: []}
+      - {expr: *MasterKeyUnusable, eval_time: 1m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
+  - name: NodeNotEncrypted  # b is encrypted from minute 10, and a from minute 20
+    interval: 1m
+    input_series:
+      - {series: 'lightcone_encryption_enabled{job="lightcone",instance="a"}', values: '0x19 1x9'}
+      - {series: 'lightcone_encryption_enabled{job="lightcone",instance="b"}', values: '0x9 1x19'}
+    promql_expr_test:
+      - {expr: &NodeNotEncrypted 'count by (instance) (ALERTS{alertname="NodeNotEncrypted",alertstate="firing"})', eval_time: 14m, exp_samples: []}
+      - {expr: *NodeNotEncrypted, eval_time: 15m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
+      - {expr: *NodeNotEncrypted, eval_time: 21m, exp_samples: []}
   - name: ReplicasDiffer
     interval: 30s
     input_series:

@@ -15,7 +15,10 @@ lightcone_cc_binary(
 cluster_suite(
     extra_data = {
         "audited_grants_test": ["users_test.py"],
-        "encryption_test": ["//tests/chaos:fixtures"],
+        "encryption_test": [
+            "//:docs/how-to/encryption.md",
+            "//tests/chaos:fixtures",
+        ],
         "least_privilege_test": ["users_test.py"],
         "sso_test": ["//:docs/how-to/single-sign-on.md"],
         "tls_client_test": [":visit"],

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Encryption at rest on real nodes. Every case searches all of their files for planted keys and values."""
+import base64
 import contextlib
 import json
 import os
@@ -102,6 +103,7 @@ class QuickTest(EncryptionCase):
         for node in cluster.nodes:
             self.assert_rows(node, rows)
         self.assert_no_leak(*encrypted)
+        self.assert_status(plain, r"health +degraded\n(?s:.*)warning +only some nodes are encrypted")
         self.assert_status(plain, rf"encrypted +2 of 3: not node 1; node 2, 3 \(key {key_id(MASTER)}\)\n")
         node = encrypted[0]
         self.assertIn(b"event=encryption.enabled", node.admin.NodeLog(pb.NodeLogRequest(), timeout=10).lines)
@@ -188,7 +190,7 @@ class KeyTest(EncryptionCase):
             key_file(first).write_text(newer[:20])
             first.process.send_signal(signal.SIGHUP)
             self.assertIn("20 characters", line(first, "encryption.reload_failed")["reason"])
-            reload(second, newer)  # the old key was overwritten
+            reload(second, newer, MASTER)
             self.assert_status(first, rf"3 of 3: node 1, \d \(key {key_id(MASTER)}\); node \d \(key {key_id(newer)}\)\n")
             load.wait_for_progress()
             for node in first, third:
@@ -208,6 +210,44 @@ class KeyTest(EncryptionCase):
         self.assert_rows(first, rows)
         self.assert_no_leak(*cluster.nodes)
 
+    def test_a_lost_or_stray_key_file_is_a_finding_and_replaces_no_key(self):
+        (node,) = self.start(1).nodes
+        rows, stored, stray = plant(node), snapshot(node.data, "keys*"), new_key()
+        for damage, finding in ((key_file(node).unlink, "cannot read its key file"),
+                                (lambda: key_file(node).write_text("# no key\n"), "cannot read its key file"),
+                                (lambda: write_keys(node, stray), f"lacks master key {key_id(MASTER)}"),
+                                (lambda: write_keys(node, stray, f"lost {key_id(stray)}"), f"lacks master key {key_id(MASTER)}")):
+            damage()
+            node.process.send_signal(signal.SIGHUP)
+            self.assert_status(node, rf"health +degraded\nwarning +node 1 .*{finding}")
+            self.assertIn(finding, cli("cluster", "status", "--wait-healthy", "--timeout", "1s", address=node.rpc, check=False).stderr)
+            self.assertEqual(snapshot(node.data, "keys*"), stored)
+            reload(node, MASTER)
+            self.assert_status(node, r"health +healthy")
+        reload(node, stray, f"lost {key_id(MASTER)}")
+        self.assert_status(node, r"health +healthy")
+        node.kill()
+        write_keys(node, stray)
+        node.start()
+        self.assert_rows(node, rows)
+
+    def test_the_commands_of_the_guide_understand_any_key_file(self):
+        guide = (pathlib.Path(__file__).parents[3] / "docs/how-to/encryption.md").read_text()
+        file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "master.key"
+
+        def follow(name):
+            script = re.search(rf"(?s)# {name}\n(.*?)```", guide)[1]
+            return subprocess.run(["sh", "-c", script], cwd=file.parent, capture_output=True, text=True, check=False)
+        self.assertEqual(follow("create the first key").returncode, 0)
+        key = file.read_text().strip()
+        self.assertNotEqual(follow("create the first key").returncode, 0)
+        self.assertEqual(file.read_text().strip(), key)
+        for spelling in key, base64.b64decode(key).hex():
+            file.write_bytes(f"\ufeff# replaces {MASTER}\r\n\r\nlost 01234567\r\n {spelling} # new\r\n{MASTER}\r\n".encode())
+            self.assertEqual(follow("show the ID of the first key").stdout, f"{key_id(key)}\n")
+            follow("remove the old keys")
+            self.assertEqual(file.read_text(), f"{spelling}\n")
+
     def test_a_cluster_converts_by_replacing_its_nodes(self):
         cluster = self.start(plain=3)
         rows = plant(cluster.nodes[0])
@@ -219,12 +259,14 @@ class KeyTest(EncryptionCase):
             new.start()
             cluster.wait_until_whole()
             self.assertTrue(leaks(old))
+            self.assert_status(new, "only some nodes are encrypted")
             cli("node", "decommission", str(old_id), "--wait", address=new.rpc, timeout=180)
             old.kill()
             cluster.nodes.remove(old)
             old.close()
             cli("cluster", "status", "--wait-healthy", address=new.rpc, timeout=180)
         self.assert_status(new, r"encrypted +3 of 3: node 4, 5, 6 ")
+        self.assert_status(new, r"health +healthy")
         for node in cluster.nodes:
             self.assert_rows(node, rows)
             node.stop()
@@ -333,7 +375,8 @@ class FaultTest(EncryptionCase):
         fill()
         line(node, "node.disk.full")
         fill()
-        reload(node, newer)
+        reload(node, newer, MASTER)
+        write_keys(node, newer)
         node.kill()
         fill()
         node.start()

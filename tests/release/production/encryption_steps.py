@@ -47,6 +47,8 @@ def conversion(site: Deployment) -> None:
         for node in host.nodes:
             replace(site, node)
             site.shows("cluster status", rf"^encrypted +{site.nodes.index(node) + 1} of 6")
+            if node is not site.nodes[-1]:
+                site.shows("cluster status", "only some nodes are encrypted")
             site.app.advance()
     no_plaintext(site)
 

@@ -14,9 +14,9 @@
 #define BASE64 "+/+/AwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
 #define OTHER  "0100000000000000000000000000000000000000000000000000000000000000"
 
-static const struct master_keys OLD = {1, {{{1}}}};
-static const struct master_keys NEW = {1, {{{2}}}};
-static const struct master_keys BOTH = {2, {{{2}}, {{1}}}};
+static const struct master_keys OLD = {.count = 1, .items = {{{1}}}};
+static const struct master_keys NEW = {.count = 1, .items = {{{2}}}};
+static const struct master_keys BOTH = {.count = 2, .items = {{{2}}, {{1}}}};
 
 static struct scratch_dir dir;
 static struct identity *identity;
@@ -162,12 +162,33 @@ TEST(test_keyring_rotation_retires_the_old_key) {
     assert_says(reopen(&OLD), STATUS_FAILED_PRECONDITION, "wrong master key");
 }
 
+TEST(test_keyring_rotates_only_from_a_present_or_lost_key) {
+    assert_int_equal(keyring_check_rotation(keyring, &OLD, &err), STATUS_OK);
+    assert_int_equal(keyring_check_rotation(keyring, &BOTH, &err), STATUS_OK);
+    assert_says(keyring_check_rotation(keyring, &NEW, &err), STATUS_FAILED_PRECONDITION,
+                "`lost 01d0fabd`");
+#define KEY "0202020202020202020202020202020202020202020202020202020202020202\n"
+    struct master_keys keys;
+    assert_int_equal(master_keys_parse(SLICE_LITERAL(KEY "lost 01d0fabe"), &keys, &err), STATUS_OK);
+    assert_int_equal(keyring_check_rotation(keyring, &keys, &err), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(master_keys_parse(SLICE_LITERAL("lost 01d0fabd\n" KEY), &keys, &err),
+                     STATUS_OK);
+    assert_int_equal(keyring_check_rotation(keyring, &keys, &err), STATUS_OK);
+    assert_says(master_keys_parse(SLICE_LITERAL("lost 01d0fabd"), &keys, &err),
+                STATUS_INVALID_ARGUMENT, "has no key");
+    assert_says(master_keys_parse(SLICE_LITERAL(KEY "lost 01d0fab"), &keys, &err),
+                STATUS_INVALID_ARGUMENT, "line 2: expected `lost`");
+#undef KEY
+}
+
 TEST(test_keyring_interrupted_rotation_opens_with_either_key) {
     assert_int_equal(mkdir("node/" KEYRING_FILE_COPY ".tmp", 0700), 0);
     assert_int_equal(keyring_store(keyring, &NEW.items[0], &err), STATUS_IO);
     assert_int_equal(keyring_master_id(keyring), cipher_key_id(&OLD.items[0]));
     assert_int_equal(reopen(&OLD), STATUS_OK);
     assert_int_equal(reopen(&NEW), STATUS_OK);
+    assert_int_equal(keyring_check_rotation(keyring, &OLD, &err), STATUS_OK);
+    assert_int_equal(keyring_check_rotation(keyring, &NEW, &err), STATUS_OK);
     assert_int_equal(rmdir("node/" KEYRING_FILE_COPY ".tmp"), 0);
     assert_int_equal(keyring_store(keyring, &NEW.items[0], &err), STATUS_OK);
     assert_int_equal(reopen(&OLD), STATUS_FAILED_PRECONDITION);
