@@ -125,6 +125,11 @@ static enum status lc_read_token(struct lc_credentials *self, struct err *err) {
 
 static enum status lc_take_token_file(struct lc_credentials *self, const char *path,
                                       struct err *err) {
+    const bool looks_like_token = strncmp(path, "eyJ", 3) == 0 || strncmp(path, "lc_", 3) == 0;
+    if (looks_like_token && access(path, F_OK) != 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "token file: expected the path of a file, but got what looks like a token");
+    }
     char absolute[PATH_MAX];
     const enum status st = lc_make_absolute("token file", path, absolute, err);
     if (st != STATUS_OK) { return st; }

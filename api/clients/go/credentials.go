@@ -47,6 +47,11 @@ func newCredentials(certs, token, tokenFile string) (*credentials, *Error) {
 		return nil, wrap(ErrInvalidArgument, err)
 	}
 	c := &credentials{dir: absolute, token: token, allowsPlain: dir != certs}
+	if strings.HasPrefix(tokenFile, "eyJ") || strings.HasPrefix(tokenFile, "lc_") {
+		if _, err := os.Stat(tokenFile); err != nil { // Its text would reveal the token.
+			return nil, invalid("token file: expected the path of a file, but got what looks like a token")
+		}
+	}
 	if tokenFile != "" {
 		if c.tokenFile, err = filepath.Abs(tokenFile); err != nil {
 			return nil, wrap(ErrInvalidArgument, err)
