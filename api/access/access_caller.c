@@ -216,7 +216,9 @@ enum status access_stamp(struct rpc_call *call, bool provenance, struct slice no
     }
     const struct access_caller *caller = call != NULL ? access_caller_of(call) : NULL;
     const char *user = caller != NULL ? caller->name : "";
-    if (caller != NULL && strlen(user) > COMMAND_STAMP_USER_SIZE_MAX) {
+    // A name with '~' could pass for the short form of another.
+    if (caller != NULL && caller->claims != NULL &&
+        (strlen(user) > COMMAND_STAMP_USER_SIZE_MAX || strchr(user, '~') != NULL)) {
         user = caller->claims->short_name;
     }
     char node[COMMAND_STAMP_USER_SIZE_MAX];

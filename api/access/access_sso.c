@@ -9,7 +9,8 @@
 static const struct access_fault NO_SSO =
     REFUSED("sso_off", "this node does not accept single sign-on tokens: sso.file is not set");
 static const struct access_fault FAULTS[SSO_FAULT_COUNT] = {
-    [SSO_MALFORMED] = REFUSED("token_malformed", "the token is not a well-formed signed JWT"),
+    [SSO_MALFORMED] =
+        REFUSED("token_malformed", "the token is not a well-formed signed JWT of at most 16 KiB"),
     [SSO_UNSIGNED] = REFUSED("token_unsigned", "the token is not signed"),
     [SSO_WRONG_ALGORITHM] =
         REFUSED("wrong_algorithm", "the token's algorithm (alg) is not a public-key algorithm that "

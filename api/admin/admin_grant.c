@@ -3,6 +3,7 @@
 
 #include "api/admin/admin_access.h"
 #include "api/admin/admin_keyspace.h"
+#include "api/sso/provider.h"
 #include "api/sso/sso.h"
 
 #include <string.h>
@@ -72,6 +73,17 @@ static enum status take_grantee(const char *name, struct catalog_grant *out, str
     }
     memcpy(out->user, name, strlen(name) + 1);
     return STATUS_OK;
+}
+
+// No provider is named "group", so no caller could match a group without a provider.
+static enum status check_group(const char *name, struct err *err) {
+    static const char prefix[] = SSO_GROUP_PREFIX ":";
+    if (strncmp(name, prefix, strlen(prefix)) != 0) { return STATUS_OK; }
+    const char *provider = name + strlen(prefix);
+    const char *colon = strchr(provider, ':');
+    if (colon != NULL && colon > provider && colon[1] != '\0') { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "user: a group is named group:PROVIDER:GROUP, such as group:okta:dba");
 }
 
 static enum status check_version(struct admin_call *call, const struct catalog_grant *grant,
@@ -162,6 +174,7 @@ void admin__grant_add(struct admin_call *call) {
     grant->at = hlc_from_wall(node_core_wall_us(admin__core(call)));
     grant->audit = request->audit;
     enum status st = take_grantee(request->user, grant, &err);
+    if (st == STATUS_OK) { st = check_group(grant->user, &err); }
     if (st == STATUS_OK) { st = take_scope(call, grant, &err); }
     if (st == STATUS_OK) { st = check_version(call, grant, &err); }
     if (st == STATUS_OK) { st = admin__access_by(call, request->by, grant->by, &err); }

@@ -33,11 +33,11 @@ struct jose_key {
 struct jose_keys {
     atomic_uint_fast32_t refs;  // the last drop acquires what others released
     uint32_t count;
-    uint32_t skipped_count;  // encryption keys, and those that are weak, unknown or incomplete
+    uint32_t skipped_count;  // for encryption, or weak, unknown, incomplete or extra
     struct jose_key items[JOSE_KEYS_MAX];
 };
 
-// An empty list is valid. INVALID_ARGUMENT for one that has only unusable keys.
+// Takes the first JOSE_KEYS_MAX usable keys, which may be none. INVALID_ARGUMENT without a list.
 NODISCARD enum status jose_keys_parse(struct slice text, struct jose_keys **out, struct err *err);
 // Both allow NULL.
 struct jose_keys *jose_keys_ref(struct jose_keys *self);

@@ -139,7 +139,8 @@ static char *copy_of(const json_t *jwk, const char *name) {
 
 static void add_key(struct jose_keys *self, const json_t *jwk) {
     enum jose_key_type type = JOSE_RSA;
-    EVP_PKEY *key = is_for_signatures(jwk) ? public_key(jwk, &type) : NULL;
+    const bool has_room = self->count < JOSE_KEYS_MAX;
+    EVP_PKEY *key = has_room && is_for_signatures(jwk) ? public_key(jwk, &type) : NULL;
     if (key == NULL) {
         ERR_clear_error();
         self->skipped_count++;
@@ -153,18 +154,10 @@ static enum status take_keys(struct jose_keys *self, const json_t *list, struct 
     if (!json_is_array(list)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "expected a JSON object with a list \"keys\"");
     }
-    if (json_array_size(list) > JOSE_KEYS_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "it has %zu keys; the limit is %d",
-                       json_array_size(list), JOSE_KEYS_MAX);
-    }
     for (size_t i = 0; i < json_array_size(list); i++) {
         add_key(self, json_array_get(list, i));
     }
-    if (self->count > 0 || self->skipped_count == 0) { return STATUS_OK; }
-    return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "it has no public signing key of type RSA (%d to %d bits), P-256, P-384, P-521 "
-                   "or Ed25519",
-                   RSA_BITS_MIN, RSA_BITS_MAX);
+    return STATUS_OK;
 }
 
 enum status jose_keys_parse(struct slice text, struct jose_keys **out, struct err *err) {

@@ -155,10 +155,7 @@ static void check_unique(struct reader *self, const struct sso_providers *list) 
     }
 }
 
-// An empty file may be one that is being written, so trusting nobody takes `{}`.
-static void read_file(struct reader *self, struct sso_providers *list) {
-    (void)next(self);  // the stream starts
-    if (next(self) == YAML_DOCUMENT_START_EVENT) { (void)next(self); }
+static void read_providers(struct reader *self, struct sso_providers *list) {
     expect_mapping(self, "");
     for (char *name = next_key(self); name != NULL; name = next_key(self)) {
         if (list->count == SSO_PROVIDERS_MAX) {
@@ -171,6 +168,17 @@ static void read_file(struct reader *self, struct sso_providers *list) {
         read_provider(self, &list->items[list->count++]);
         check_unique(self, list);
     }
+}
+
+// An empty file may be one that is being written, so trusting nobody takes `{}` or a comment.
+static void read_file(struct reader *self, struct slice text, struct sso_providers *list) {
+    (void)next(self);  // the stream starts
+    if (next(self) == YAML_DOCUMENT_START_EVENT) { (void)next(self); }
+    const bool has_comment = text.size > 0 && memchr(text.data, '#', text.size) != NULL;
+    if (has_comment && self->event.type == YAML_STREAM_END_EVENT) { return; }
+    const bool is_blank = self->event.type == YAML_SCALAR_EVENT &&
+                          self->event.data.scalar.length == 0;  // nothing follows `---`
+    if (!has_comment || !is_blank) { read_providers(self, list); }
     (void)next(self);  // the document ends
     if (next(self) != YAML_STREAM_END_EVENT) { fail(self, "", "expected only one YAML document"); }
 }
@@ -184,7 +192,7 @@ enum status sso_providers_parse(struct slice text, struct sso_providers **out, s
                                  text.size);
     struct sso_providers *self = mem_alloc(sizeof(*self));
     atomic_init(&self->refs, 1);
-    read_file(&reader, self);
+    read_file(&reader, text, self);
     yaml_event_delete(&reader.event);
     yaml_parser_delete(&reader.parser);
     if (reader.err.status != STATUS_OK) {

@@ -14,6 +14,9 @@
 #include <string.h>
 
 enum { ALLOCATION_OVERHEAD = 24 };
+// A token is parsed before anything is known of its sender, and an etcd password can be far larger
+// than a header.
+enum { TOKEN_SIZE_MAX = 16 << 10 };
 // A token is often used as soon as it is issued, and the provider's clock may be ahead.
 #define NOT_BEFORE_LEEWAY_US UINT64_C(60000000)
 
@@ -160,6 +163,7 @@ static void remember(struct sso *self, uint64_t hash, struct sso_identity *ident
 }
 
 enum sso_fault sso_sign_in(struct sso *self, struct slice token, struct sso_identity **out) {
+    if (token.size > TOKEN_SIZE_MAX) { return SSO_MALFORMED; }
     const uint64_t hash = hash64(token, self->seed);
     struct sso_identity *cached = find(self, hash);
     if (cached != NULL && slice_equal(token_of(cached), token) && is_current(self, cached)) {

@@ -69,6 +69,16 @@ static void keep(struct sso_file *self, struct bytes *contents) {
     self->valid = bytes_ref(contents);
 }
 
+static void log_keys(const char *path, const struct jose_keys *keys) {
+    LOG_INFO("sso.keys.loaded", LOG_STR("file", path), LOG_U64("keys", keys->count),
+             LOG_U64("skipped", keys->skipped_count));
+    if (keys->count == 0) {
+        LOG_WARN("sso.keys.none", LOG_STR("file", path));
+    } else if (keys->count == JOSE_KEYS_MAX && keys->skipped_count > 0) {
+        LOG_WARN("sso.keys.limit", LOG_STR("file", path));
+    }
+}
+
 // Returns NULL unless the file has new, valid keys.
 static struct jose_keys *reload_keys(struct sso_file *file) {
     struct err err = {0};
@@ -76,8 +86,7 @@ static struct jose_keys *reload_keys(struct sso_file *file) {
     struct bytes *contents = read_changed(file, &err);
     if (contents != NULL && jose_keys_parse(bytes_slice(contents), &keys, &err) == STATUS_OK) {
         keep(file, contents);
-        LOG_INFO("sso.keys.loaded", LOG_STR("file", file->path), LOG_U64("keys", keys->count),
-                 LOG_U64("skipped", keys->skipped_count));
+        log_keys(file->path, keys);
     }
     bytes_unref(contents);
     report(file, &err);

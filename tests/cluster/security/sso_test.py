@@ -142,6 +142,18 @@ class TokenTest(SsoCase):
         self.assertTrue(any("n" * 63 in it["user"] for it in lines(self.node, "audit.admin", method="Admin.GrantAdd")))
         self.data.Commit(put(b"long", note="why"), timeout=60, **bearer(token))
         self.assertIn(added.grant.by, self.as_root("history", "shop", "long"))
+        self.as_root("grant", "add", added.grant.by, "writer", "shop")
+        self.data.Commit(put(b"lookalike", note="why"), timeout=60, **bearer(self.idp.token(added.grant.by.removeprefix("idp:"))))
+        history = self.as_root("history", "shop", "lookalike")
+        self.assertRegex(history, r"idp:system:serviceaccount:n{16}~[0-9a-f]{20}")
+        self.assertNotIn(added.grant.by, history)
+
+    def test_a_group_needs_its_provider(self) -> None:
+        self.as_root("grant", "add", "idp:boss", "admin")
+        token = self.idp.token("boss")
+        for name in ("group:dba", "group::dba", "group:idp:"):
+            refusal = self.refusal(self.admin.GrantAdd, pb.GrantAddRequest(user=name, role=pb.ROLE_OPERATOR), timeout=60, **bearer(token))
+            self.assertRegex(refusal, "^INVALID_ARGUMENT: .*group:PROVIDER:GROUP")
 
     def test_expiry_ends_streams(self) -> None:
         self.as_root("grant", "add", "group:idp:brief", "writer", "shop")
@@ -174,6 +186,8 @@ class FilesTest(SsoCase):
         self.assertIn("signing key (kid)", self.refusal(self.who, tokens[0]))
         self.data.Commit(put(b"rotated"), timeout=60, **bearer(tokens[1]))
         self.assertTrue(any(b"rotated" in it.SerializeToString() for it in watches[1]))
+        self.change("sso.keys.none", lambda: replace_file(self.folder / "idp.json", json.dumps({"keys": [{**old.jwk(), "use": "enc"}]})))
+        self.assertIn("signing key was removed", self.refusal(list, watches[1]))
 
 
 class CommandsTest(SsoCase):

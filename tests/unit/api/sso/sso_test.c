@@ -307,6 +307,8 @@ TEST(test_long_names_have_distinct_short_forms) {
 TEST(test_an_invalid_file_of_providers_names_its_mistake) {
     static const char *const cases[][2] = {
         {"", "line 1: expected lines"},
+        {" \n", "expected lines"},
+        {"# a comment\ntext", "line 2: expected lines"},
         {"a: {issuer: i, jwks_file: k}", "a: audience is required"},
         {"a: {issuer: i, audience: [], jwks_file: k}", "a: audience is required"},
         {"a: {audience: x, jwks_file: k}", "a: issuer is required"},
@@ -333,7 +335,7 @@ TEST(test_an_invalid_file_of_providers_names_its_mistake) {
 
 TEST(test_broken_files_keep_their_last_valid_contents) {
     static const char *const broken[] = {"", "{\"keys\":[{\"kty\":\"RS", "<html>", "{}",
-                                         "{\"keys\":[{\"kty\":\"oct\"}]}"};
+                                         "{\"keys\":{}}"};
     char path[PATH_SIZE];
     for (size_t i = 0; i < sizeof(broken) / sizeof(broken[0]); i++) {
         write_file("keys.json", broken[i]);
@@ -349,6 +351,33 @@ TEST(test_broken_files_keep_their_last_valid_contents) {
     assert_int_equal(fault_of(ed, "EdDSA", EDDSA, ANN), SSO_UNKNOWN_KEY);
     write_file("sso.yaml", "{}");
     assert_int_equal(fault_of(ed, "EdDSA", EDDSA, ANN), SSO_WRONG_ISSUER);
+}
+
+TEST(test_any_list_of_keys_replaces_the_last) {
+    struct sso_identity *identity = sign_in(ANN);
+    publish("keys.json", json_pack("[{s:s}]", "kty", "oct"));
+    assert_int_equal(fault_of(ed, "EdDSA", EDDSA, ANN), SSO_UNKNOWN_KEY);
+    assert_int_equal(sso_check(sso, identity, NOW), SSO_WITHDRAWN);
+    sso_identity_unref(identity);
+    publish("keys.json", json_pack("[o]", signer_jwk(rsa, "rsa")));
+    json_t *many = json_array();
+    for (int i = 0; i <= JOSE_KEYS_MAX; i++) {
+        assert_int_equal(json_array_append_new(many, signer_jwk(ed, i == 0 ? "ed" : "other")), 0);
+    }
+    publish("keys.json", many);
+    assert_int_equal(fault_of(rsa, "RS256", "{'alg':'RS256','kid':'rsa'}", ANN), SSO_UNKNOWN_KEY);
+    assert_int_equal(fault_of(ed, "EdDSA", EDDSA, ANN), SSO_OK);
+}
+
+TEST(test_a_file_of_comments_has_no_providers) {
+    static const char *const texts[] = {"#" PROVIDER "}\n", "---\n#" PROVIDER "}\n"};
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        write_file("sso.yaml", PROVIDER "}");
+        assert_int_equal(fault_of(ed, "EdDSA", EDDSA, ANN), SSO_OK);
+        write_file("sso.yaml", texts[i]);
+        assert_int_equal(fault_of(ed, "EdDSA", EDDSA, ANN), SSO_WRONG_ISSUER);
+        assert_int_equal(open_sso(NULL), STATUS_OK);
+    }
 }
 
 TEST(test_keys_may_arrive_after_the_start) {
@@ -386,6 +415,15 @@ TEST(test_a_token_is_verified_once) {
     const uint64_t size = sso_stats(sso).cache_size;
     assert_int_equal(fault_of(rsa, "RS256", EDDSA, ANN), SSO_WRONG_SIGNATURE);
     assert_int_equal(sso_stats(sso).cache_size, size);
+}
+
+TEST(test_an_oversized_token_is_not_parsed) {
+    char payload[TEXT_SIZE];
+    (void)snprintf(payload, sizeof(payload), "{" BASE ",'sub':'a','jti':'%012300d'}", 0);
+    assert_int_equal(fault_of(ed, "EdDSA", EDDSA, payload), SSO_MALFORMED);
+    assert_int_equal(sso_stats(sso).verifications, 0);
+    (void)snprintf(payload, sizeof(payload), "{" BASE ",'sub':'a','jti':'%012000d'}", 0);
+    assert_int_equal(fault_of(ed, "EdDSA", EDDSA, payload), SSO_OK);
 }
 
 TEST(test_the_cache_is_bounded) {
