@@ -30,6 +30,7 @@ cluster_suite(
             "//:docs/how-to/collections.md",
             "//:docs/how-to/counters.md",
             "//:docs/how-to/outbox.md",
+            "//:docs/how-to/safe-retries.md",
             "//:docs/how-to/transactions.md",
             "//:docs/how-to/watch.md",
             "//:docs/reference/tuples.md",

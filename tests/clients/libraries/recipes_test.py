@@ -26,7 +26,7 @@ from stubs import pb, rpc
 
 SECTIONS = {
     "cache": ("how-to/watch.md", "Mirrors"),
-    "idempotent-requests": ("how-to/transactions.md", "Idempotent requests"),
+    "idempotent-requests": ("how-to/safe-retries.md", "Use a request key"),
     "job-queue": ("how-to/outbox.md", "Build a job queue"),
     "pagination": ("reference/tuples.md", "Paginate a list"),
     "purchase": ("how-to/transactions.md", "Transfers without reads"),

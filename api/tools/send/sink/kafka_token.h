@@ -2,7 +2,7 @@
 // kafka_token.h - OAuth tokens for Kafka, from the program that `token_process` names.
 // Invariants: no message shows anything that the program has printed.
 // Thread:     the one that polls the producer.
-// See:        docs/how-to/outbox.md "Kafka"; tests/cluster/streams/kafka_login_test.py
+// See:        docs/how-to/outbox-senders.md "Kafka"; tests/cluster/streams/kafka_login_test.py
 #pragma once
 
 #include <librdkafka/rdkafka.h>
