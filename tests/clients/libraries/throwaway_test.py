@@ -68,6 +68,12 @@ class Package:
 
 
 class PythonTest(Package, Case):
+    def test_the_provoked_conflict(self):
+        command = self.command()
+        page = (ROOT / "docs/how-to/test-applications.md").read_text()
+        (self.folder / "test_it.py").write_text(re.search(r"(?s)## Provoke a conflict\n.*?```python\n(.*?)```", page)[1])
+        self.assertIn("1 passed", run(*command, cwd=self.folder))
+
     def command(self, hold=False):
         plugins, test = example("python").split("\n", 1)
         (self.folder / "conftest.py").write_text(plugins)

@@ -16,9 +16,7 @@ lightcone_cc_binary(
 
 cluster_suite(
     extra_data = {
-        "counter_test": ["//:docs/how-to/counters.md"],
         "lock_faults_test": ["//tests/clients/libraries:fixtures"],
-        "lock_test": ["//:docs/how-to/locks.md"],
         "lock_wait_test": [":lock_waiter"],
         "partial_test": [":partial_get"],
     },

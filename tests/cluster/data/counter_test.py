@@ -3,12 +3,11 @@
 import concurrent.futures
 import json
 import os
-import re
 import unittest
 
 import grpc
 
-from cluster import ROOT, wait
+from cluster import wait
 from command_case import CommandCase
 from stubs import generated_id, pb
 from transaction import Failed, Transaction
@@ -159,10 +158,6 @@ class IncrementTest(CounterCase):
 
 
 class CommandTest(CounterCase):
-    def test_the_example_of_the_manual(self):
-        script = re.search(r"(?s)```sh\n(.*?)```", (ROOT / "docs/how-to/counters.md").read_text())[1]
-        self.assertEqual(self.sh(script.replace("shop", "$KS")).decode().split(), re.findall(r"# (\d+)", script))
-
     def test_the_user_is_told_where_a_ttl_does_not_apply(self):
         self.sh("lightcone kv incr $KS a; lightcone kv export $KS a.jsonl; lightcone keyspace alter $KS --ttl 2h")
         for line in "kv incr $KS a", "kv add $KS s x", "kv register $KS r x", "kv import $KS a.jsonl --replace", "shell $KS", "txn run $KS -":

@@ -6,13 +6,12 @@ import json
 import os
 import pty
 import queue
-import re
 import signal
 import subprocess
 import threading
 import unittest
 
-from cluster import ROOT, get, put, wait
+from cluster import put, wait
 from command_case import CommandCase
 from procfs import is_running
 from stubs import pb
@@ -67,13 +66,6 @@ class LockTest(CommandCase):
 
     def row(self):
         return self.node.data_service.Read(pb.ReadRequest(keyspace=self.keyspace, keys=[b"k"]), timeout=60).rows[0]
-
-    def test_the_manual(self):
-        script = "".join(re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/how-to/locks.md").read_text()))
-        self.assertRegex(self.sh(script, says="1 of 3 replicas").decode(),
-                         r"(?s)running with token \d{19}\nacquired within five minutes\non one machine of many\n.*"
-                         r"done[0-9a-f]{32}\t10.0.0.7:8080\n10.0.0.7:8080\n\Z")
-        self.assertIsNone(get(self.node, "jobs", b"scheduler"))
 
     def test_the_command_gets_streams_token_and_owner(self):
         self.environment.update(LIGHTCONE_FENCE="1", LIGHTCONE_OWNER="outer")

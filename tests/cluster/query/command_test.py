@@ -22,20 +22,12 @@ ENDLESS = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) "
 
 class CommandTest(QueryCase):
     def test_the_guide_shows_real_output(self):
-        self.cluster.create("shop", 1, 1)
-        self.keyspace = "shop"
-        self.index("customers", "email", {"email": "string"}, unique=True)
-        self.index("customers", "tags", {"tags": "string[]"})
-        self.index("payments", "history", {"customer": "integer", "placed": "time"})
-        self.fill("customers", {7: {"name": "Ann", "email": "ann@example.com", "tags": ["vip"]}, 8: {"name": "Bo", "email": "bo@example.com"}})
-        payments = [(7, "2026-12-29T08:00:00Z", "failed", 1200), (7, "2027-01-04T10:15:00+01:00", "failed", 4900),
-                    (7, "2027-01-05T18:02:11.250Z", "paid", 4900), (7, "2027-01-07T23:30:00-05:00", "failed", 750),
-                    (8, "2027-01-06T12:00:00Z", "paid", 300)]
-        self.fill("payments", {f"p{n}": dict(zip(("customer", "placed", "status", "cents"), row)) for n, row in enumerate(payments, 1)})
-        examples = re.findall(r"(?ms)^```console\n\$ (.*?\"(?: --[^\n]*)?)\n(.*?)^```", (ROOT / "docs/how-to/query.md").read_text())
+        page = (ROOT / "docs/how-to/query.md").read_text()
+        self.sh(re.search(r"(?s)```sh\nexport [^\n]*\n(.*?)```", page)[1], says="1 of 3 replicas")
+        examples = re.findall(r"(?ms)^```console\n\$ (.*?\"(?: --[^\n]*)?)\n(.*?)^```", page)
         self.assertGreaterEqual(len(examples), 5)
         for command, output in examples:
-            self.assertEqual(self.sh(command.replace("'now'", "'2027-01-08 17:00'")).decode(), output, command)
+            self.assertEqual(self.sh(command).decode(), output, command)
 
     def test_last_week_is_exact_in_any_zone(self):
         self.index("payments", "history", {"customer": "integer", "placed": "time"})
