@@ -21,6 +21,10 @@ exports_files(
             "**/node_modules/**",
         ],
     ),
+    visibility = [
+        "//deploy/reference:__pkg__",
+        "//tests:__subpackages__",
+    ],
 ) for name, folder in {
     "clients": "api/clients",
     "examples": "docs/examples",

@@ -3,6 +3,7 @@
 filegroup(
     name = "reference",
     srcs = glob(["*.py"]) + [
+        "//:clients",
         "//api/cli:lightcone",
         "//api/node:reference_tables",
         "//api/proto:schemas",

@@ -3,6 +3,7 @@
 import pathlib
 
 import cli_pages
+import client_pages
 import grpc_pages
 import metrics_page
 import settings_pages
@@ -12,7 +13,7 @@ FOLDER = ROOT / "docs/reference"
 
 
 def generate() -> Pages:
-    return cli_pages.generate() | grpc_pages.generate() | settings_pages.generate() | metrics_page.generate()
+    return cli_pages.generate() | client_pages.generate() | grpc_pages.generate() | settings_pages.generate() | metrics_page.generate()
 
 
 def stale(folder: pathlib.Path, pages: Pages) -> list[str]:

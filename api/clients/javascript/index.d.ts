@@ -7,8 +7,9 @@ declare global {
   }
 }
 
-/** `await using` closes or releases it. */
+/** An object that `await using` closes or releases. */
 export interface Resource {
+  /** Called at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void>;
 }
 
@@ -17,6 +18,7 @@ export type Data = string | Uint8Array;
 
 /** A number must be a safe integer. Floating-point numbers are wrapped, because they sort separately from integers. */
 export type TupleElement = null | Data | number | bigint | boolean | { double: number } | { uuid: string } | Tuple;
+/** A key of several elements, which sorts element by element. */
 export type Tuple = readonly TupleElement[];
 /** A tuple is packed. As a prefix, it matches whole elements only. */
 export type Key = Data | Tuple;
@@ -34,6 +36,7 @@ export function outsideTransaction<Result>(fn: () => Result): Result;
 
 /** A JSON number with a fraction or an exponent that a `number` would round. It is stored again with all its digits. Arithmetic on it throws, and so does `structuredClone`. */
 export class JsonNumber {
+  /** Wraps the JSON text of a number. */
   constructor(text: string);
   readonly text: string;
 }
@@ -46,12 +49,15 @@ export type ValueOf<K> = K extends TypedKey<infer T> ? T : unknown;
 
 /** The keys that begin with the given tuple elements. T is the type of their JSON values, which is not checked at run time. */
 export class Subspace<T = unknown> {
+  /** Creates the subspace of the keys that begin with these elements. */
   constructor(...elements: TupleElement[]);
   /** For `scan`, `watch`, `clearPrefix` and so on. */
   readonly prefix: Buffer;
   /** Returns the packed key with these elements after the prefix. It also works as a longer prefix. */
   key(...elements: TupleElement[]): TypedKey<T>;
+  /** Returns the nested subspace with these elements after the prefix. */
   subspace<U = T>(...elements: TupleElement[]): Subspace<U>;
+  /** Returns whether a key begins with the subspace's elements. */
   contains(key: Key): boolean;
   /** Returns the key's elements after the prefix. */
   unpack(key: Key): TupleElement[];
@@ -60,6 +66,7 @@ export class Subspace<T = unknown> {
   decode(value: Uint8Array | undefined): T | undefined;
 }
 
+/** The options that all calls take. */
 export interface CallOptions {
   /** Aborts the call, which throws the signal's reason. A commit that was already sent throws UnknownOutcome instead. */
   signal?: AbortSignal;
@@ -69,6 +76,7 @@ export interface CallOptions {
   traceparent?: string;
 }
 
+/** Selects the snapshot of a read. */
 export interface ReadOptions extends CallOptions {
   /** Reads as of this timestamp (default: latest). */
   at?: bigint | Date;
@@ -87,6 +95,7 @@ export interface RangeOptions {
   end?: Key;
 }
 
+/** Selects the rows of a scan, and their order. */
 export interface ScanOptions extends RangeOptions {
   /** Continues past this key in the scan's direction. Pass the last key of the previous page. */
   after?: Key;
@@ -94,11 +103,13 @@ export interface ScanOptions extends RangeOptions {
   reverse?: boolean;
 }
 
+/** The options of a read in a transaction. */
 export interface GetOptions {
   /** Locks the keys until the transaction finishes, which reduces retries. */
   forUpdate?: boolean;
 }
 
+/** The options of `watch` and `watchKey`. */
 export interface WatchOptions extends CallOptions, RangeOptions {
   /** Sets `Change.oldValue`. */
   oldValues?: boolean;
@@ -112,11 +123,13 @@ export interface WatchOptions extends CallOptions, RangeOptions {
   oldest?: boolean;
 }
 
+/** The options of `consume`. */
 export interface ConsumeOptions extends CallOptions {
   /** How long a running message is kept alive without a call of `working`. In `work`, its handler then loses its slot. Default: one hour. */
   keepaliveMs?: number;
 }
 
+/** The options of `work`. */
 export interface WorkOptions extends ConsumeOptions {
   /** The maximum number of running handlers. Default: 1. */
   concurrency?: number;
@@ -128,6 +141,7 @@ export interface WorkOptions extends ConsumeOptions {
   onError?: (error: unknown, effect?: Effect) => unknown;
 }
 
+/** The options of `createKeyspace`. */
 export interface KeyspaceOptions extends CallOptions {
   replicas?: number;
   /** The initial number of shards, spread over keys that are text. */
@@ -142,6 +156,7 @@ export interface KeyspaceOptions extends CallOptions {
   strict?: boolean;
 }
 
+/** The options of `createTopic`. */
 export interface TopicOptions extends CallOptions {
   /** Deliveries before a message is dead-lettered; 0 = no limit. */
   deliveriesMax?: number;
@@ -152,6 +167,7 @@ export interface TopicOptions extends CallOptions {
   bytesMax?: number;
 }
 
+/** The options of a write outside a transaction. It applies only if all conditions in `when` hold. */
 export interface CommitOptions extends CallOptions {
   when?: Iterable<Condition>;
   /** A 16-byte idempotency key. For 24 hours, retries return the original outcome. */
@@ -165,7 +181,7 @@ export type Expiry =
   | { /** Measured from the commit timestamp. */ ttlMs?: number; expiresAt?: undefined }
   | { ttlMs?: undefined; /** A Date or a cluster timestamp. */ expiresAt?: Date | bigint };
 
-/** JSON.stringify writes its timestamps as decimal strings. */
+/** A key and its value. JSON.stringify writes its timestamps as decimal strings. */
 export interface Row {
   readonly key: Buffer;
   readonly value: Buffer;
@@ -201,6 +217,7 @@ export class Missing {
   readonly message: string;
 }
 
+/** The options of `getPartial` and `scanPartial`. */
 export interface PartialOptions extends ReadOptions {
   /** How long to wait for a shard, up to 5000. Default: 3000. */
   shardTimeoutMs?: number;
@@ -209,6 +226,7 @@ export interface PartialOptions extends ReadOptions {
 /** Converts a timestamp to a Date. Returns undefined for 0n (no expiry). */
 export function timeOf(timestamp: bigint): Date | undefined;
 
+/** The options of `lock` and `campaign`. */
 export interface LockOptions extends CallOptions {
   /** Time from the last renewal to expiry: 100 ms to 24 hours, default 15 s. */
   ttlMs?: number;
@@ -240,6 +258,7 @@ export interface Lock extends Resource {
   release(options?: CallOptions): Promise<boolean>;
 }
 
+/** The leader of an election, or the holder of a lock. */
 export interface Leader {
   readonly owner: string;
   readonly text: string;
@@ -253,18 +272,22 @@ export interface Bounds {
   max?: number | bigint;
 }
 
+/** The bounds and expiry of a counter. */
 export interface CounterOptions extends Bounds {
   /** Runs from the commit that creates the counter. A permanent counter throws FailedPrecondition. The keyspace's TTL never applies. */
   ttlMs?: number;
 }
 
+/** The options of `emit`. */
 export interface EmitOptions {
   headers?: Record<string, string>;
   /** Delays this message, and later ones with its key, until this time. */
   notBefore?: Date;
 }
 
+/** The options of `connect`. */
 export interface ConnectOptions {
+  /** The default time limit of each call, including retries. Default: 30,000. */
   timeoutMs?: number;
   /** The TLS certificate directory, as `DIR` or `prefer:DIR`. Defaults to the URL's `tls`, then $LIGHTCONE_CERTS. */
   certs?: string;
@@ -277,16 +300,17 @@ export interface ConnectOptions {
 /** Opens `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR]` (default: $LIGHTCONE_URL). Connects on first use. */
 export function connect(url?: string, options?: ConnectOptions): Promise<Database>;
 
-/** A handle to a keyspace. Writes return their commit timestamp. */
 /** The primary key of a document. A tuple stands for its elements. */
 export type DocumentKey = Exclude<TupleElement, null>;
 /** Null also matches a missing field. A Date matches its JSON string. */
 export type FieldValue = string | number | bigint | JsonNumber | boolean | Date | null;
 
+/** The type of an indexed value. */
 type ScalarType = 'string' | 'integer' | 'int64' | 'number' | 'boolean' | 'time';
 /** One field of an index may be an array. */
 export type FieldType = ScalarType | `${ScalarType}[]`;
 
+/** Selects the documents of `find`, and their order. */
 export interface FindOptions<V = FieldValue> {
   /** The lower bound, inclusive, of the field after those whose values are given. Without an index, it bounds the key. */
   start?: V;
@@ -298,6 +322,7 @@ export interface FindOptions<V = FieldValue> {
   after?: string;
 }
 
+/** A document and its primary key. */
 export interface Document<T = Record<string, unknown>> {
   key: DocumentKey;
   value: T;
@@ -305,7 +330,7 @@ export interface Document<T = Record<string, unknown>> {
   cursor: string;
 }
 
-/** A plain object. JSON.stringify writes its timestamps as strings, but rejects those of a copy. */
+/** A document with its version and expiry time, as a plain object. JSON.stringify writes its timestamps as strings, but rejects those of a copy. */
 export interface StoredDocument<T = Record<string, unknown>> extends Document<T> {
   /** The commit timestamp, for `ifVersion`; 0 for a transaction's own write. */
   readonly version: bigint;
@@ -324,11 +349,13 @@ export interface DocumentConditions {
 /** A JSON merge patch: objects are merged, null removes a field, and anything else replaces it. */
 export type Patch<T> = { [K in keyof T]?: (T[K] extends readonly unknown[] | Date | JsonNumber ? T[K] : T[K] | Patch<T[K]>) | null };
 
+/** The options of `update`. */
 export interface UpdateOptions extends DocumentConditions {
   /** Numbers to add after the patch, by path. A missing field counts as 0. */
   add?: Record<string, number | bigint | JsonNumber>;
 }
 
+/** A result of `indexes`. */
 export interface Index {
   name: string;
   fields: Record<string, FieldType>;
@@ -337,6 +364,7 @@ export interface Index {
   ready: boolean;
 }
 
+/** A result of `verify`. */
 export interface Problem {
   kind: 'invalid' | 'missing' | 'duplicate' | 'expiry' | 'stale';
   /** Empty if the value is not a JSON object. */
@@ -347,6 +375,7 @@ export interface Problem {
 
 /** JSON documents of type T. Await every call, even within a transaction. A rejected write leaves a transaction open. */
 export interface Documents<T, Options = {}, Read = Options, Write = Options> {
+  /** Returns a document, or undefined if there is none. */
   get(key: DocumentKey, options?: Read): Promise<T | undefined>;
   /** Like `get`, but includes the version and expiry time. */
   getDocument(key: DocumentKey, options?: Read): Promise<StoredDocument<T> | undefined>;
@@ -363,17 +392,19 @@ export interface Documents<T, Options = {}, Read = Options, Write = Options> {
    * The document keeps its expiry time, unless you give one.
    */
   update(key: DocumentKey, patch: Patch<T>, options?: Write & Expiry & UpdateOptions): Promise<T>;
-  /** Returns whether the document existed. */
+  /** Deletes a document, and returns whether it existed. */
   delete(key: DocumentKey, options?: Write & DocumentConditions): Promise<boolean>;
   /** Returns the documents whose first indexed fields have these values, in index order, from one snapshot. */
   find(index: string, values: readonly FieldValue[], options?: Read & FindOptions): Promise<StoredDocument<T>[]>;
-  /** Returns the documents in key order. */
+  /** Without an index, returns the documents in key order. */
   find(options?: Read & FindOptions<DocumentKey>): Promise<StoredDocument<T>[]>;
   /** Counts the documents that `find` would return, without transferring them. */
   count(index: string, values: readonly FieldValue[], options?: Read & Pick<FindOptions, 'start' | 'end'>): Promise<number>;
+  /** Without an index, counts the documents in a range of keys. */
   count(options?: Read & Pick<FindOptions<DocumentKey>, 'start' | 'end'>): Promise<number>;
 }
 
+/** JSON documents under primary keys, with their indexes. It has all calls of `Documents`. */
 export interface Collection<T = Record<string, unknown>> extends Documents<T, CallOptions, ReadOptions, CallOptions & Pick<CommitOptions, 'note'>> {
   /** The documents' rows, for scans and watches. */
   readonly documents: Subspace<T>;
@@ -395,18 +426,21 @@ export interface Collection<T = Record<string, unknown>> extends Documents<T, Ca
   verify(options?: CallOptions & { repair?: boolean }): Promise<Problem[]>;
 }
 
+/** A handle to a keyspace. Writes return their commit timestamp. */
 export interface Database extends Resource {
-  /** Assigning it affects later calls only. */
+  /** The name of the keyspace. Assigning it affects only later calls. */
   keyspace: string;
   /** Returns the full name, such as "carts@eu", of the home that this database uses; undefined for an ordinary keyspace. */
   home(options?: CallOptions): Promise<string | undefined>;
+  /** Returns the latest value, or the value at the timestamp `at`; undefined if the key does not exist. */
   get(key: Key, options?: ReadOptions): Promise<Buffer | undefined>;
   /** Like `get`, but decodes the value as JSON. */
   getJson<T = unknown>(key: TypedKey<T> | Key, options?: ReadOptions): Promise<T | undefined>;
-  /** Reads up to 1000 keys from a single snapshot. */
+  /** Reads up to 1000 keys from a single snapshot. Returns their values in the same order, with undefined for a missing key. */
   getMany(keys: readonly Key[], options?: ReadOptions): Promise<(Buffer | undefined)[]>;
   /** Like `get`, but includes the version and expiry time. */
   getRow(key: Key, options?: ReadOptions): Promise<Row | undefined>;
+  /** Like `getMany`, but includes the versions and expiry times. */
   getRows(keys: readonly Key[], options?: ReadOptions): Promise<(Row | undefined)[]>;
   /** Yields rows in key order from a single snapshot. */
   scan(prefix?: Key, options?: ScanOptions & ReadOptions): AsyncGenerator<ScannedRow, void, undefined>;
@@ -418,15 +452,19 @@ export interface Database extends Resource {
   scanPartial(prefix?: Key, options?: ScanOptions & PartialOptions): AsyncGenerator<ScannedRow | Missing, void, undefined>;
   /** Counts keys without transferring them. */
   count(prefix?: Key, options?: RangeOptions & ReadOptions): Promise<number>;
+  /** Writes a key if all conditions in `when` hold. */
   put(key: Key, value: Data, options?: Expiry & CommitOptions): Promise<bigint>;
   /** Like `put`, but encodes the value as JSON. */
   putJson<K extends Key>(key: K, value: ValueOf<K>, options?: Expiry & CommitOptions): Promise<bigint>;
+  /** Deletes a key. A missing key is not an error. */
   delete(key: Key, options?: CommitOptions): Promise<bigint>;
   /** Atomically deletes [start, end), which may hold up to 10,000 keys per shard. */
   deleteRange(start: Key, end: Key, options?: CommitOptions): Promise<bigint>;
+  /** Like `deleteRange`, for the keys with a nonempty prefix. */
   deletePrefix(prefix: Key, options?: CommitOptions): Promise<bigint>;
   /** Deletes any number of keys in [start, end), and returns how many. Not atomic: it works in steps, each with its own timeout. */
   clearRange(start: Key, end: Key, options?: CallOptions): Promise<number>;
+  /** Like `clearRange`, for the keys with a nonempty prefix. */
   clearPrefix(prefix: Key, options?: CallOptions): Promise<number>;
   /** Increments a counter, which is read as decimal text. Returns the commit timestamp, not the sum. */
   add(key: Key, amount: number | bigint, options?: CounterOptions & CommitOptions): Promise<bigint>;
@@ -443,7 +481,10 @@ export interface Database extends Resource {
    * It must use its transaction: a read or write on a database throws FailedPrecondition, except within `outsideTransaction`.
    */
   transact<Result>(fn: (txn: Transaction) => Result | Promise<Result>, options?: CallOptions & { when?: Iterable<Condition>; note?: string }): Promise<Result>;
-  /** Resolves an UnknownOutcome. Returns the commit timestamp, or undefined if the transaction is permanently aborted. */
+  /**
+   * Resolves an UnknownOutcome. Returns the commit timestamp, or undefined if the transaction is permanently aborted.
+   * Outcomes are kept for 24 hours. After that, it throws UnknownOutcome with the reason OUTCOME_EXPIRED.
+   */
   settle(txnId: Uint8Array, key: Key, options?: CallOptions): Promise<bigint | undefined>;
   /** Yields a topic's outbox messages at least once. Acknowledge each one; `room` is the prefetch limit (default 16). */
   consume(topic: string, options?: ConsumeOptions & { room?: number }): Consumer;
@@ -478,12 +519,12 @@ export interface Database extends Resource {
   leader(key: Key, options?: CallOptions): Promise<Leader | undefined>;
   /** Yields the result of `leader` now and after each change. Short-lived leaders may be skipped. */
   observe(key: Key, options?: CallOptions & { signal?: AbortSignal }): AsyncGenerator<Leader | undefined, void, undefined>;
-  /** Creates a keyspace (default: the URL's). Returns false if it exists, or throws if it has other replicas or another TTL. */
+  /** Creates a keyspace (default: the URL's). Returns false if it exists; any `replicas`, `ttlMs` or `strict` given must then match. */
   createKeyspace(name?: string, options?: KeyspaceOptions): Promise<boolean>;
   createKeyspace(options: KeyspaceOptions): Promise<boolean>;
   /** Creates a topic, or returns false if it exists. Applies the given settings in either case. */
   createTopic(name: string, options?: TopicOptions): Promise<boolean>;
-  /** A collection needs no creation. */
+  /** Returns a handle to the collection of that name, which needs no creation. */
   collection<T extends object = Record<string, unknown>>(name: string): Collection<T>;
   /**
    * Deletes a topic, or returns false if there is none. Without `force`, it fails if it finds messages.
@@ -499,35 +540,53 @@ export interface Database extends Resource {
  * Writes are buffered, so their errors surface at the next read or the commit. Concurrent reads share a round trip.
  */
 export interface Transaction {
-  /** Pass it to `lightcone trace` in hex. */
+  /** 16 bytes. `lightcone trace` takes `id.toString('hex')`. */
   readonly id: Buffer;
   /** The commit timestamp, set after the writes commit. */
   readonly timestamp: bigint | undefined;
+  /** Returns the value, or undefined if the key does not exist. */
   get(key: Key, options?: GetOptions): Promise<Buffer | undefined>;
+  /** Like `get`, but decodes the value as JSON. */
   getJson<T = unknown>(key: TypedKey<T> | Key, options?: GetOptions): Promise<T | undefined>;
+  /** Like `get`, for several keys in one round trip. */
   getMany(keys: readonly Key[], options?: GetOptions): Promise<(Buffer | undefined)[]>;
+  /** Like `get`, but includes the version and expiry time. */
   getRow(key: Key, options?: GetOptions): Promise<Row | undefined>;
+  /** Like `getMany`, but includes the versions and expiry times. */
   getRows(keys: readonly Key[], options?: GetOptions): Promise<(Row | undefined)[]>;
-  /** Only the range that you iterate over can conflict. */
+  /** Like `Database.scan`. Only the range that you iterate over can conflict. */
   scan(prefix?: Key, options?: ScanOptions): AsyncGenerator<ScannedRow, void, undefined>;
   /** Like `Database.scanPages`. Every row of a page that you receive can conflict. */
   scanPages(prefix?: Key, options?: ScanOptions): AsyncGenerator<[key: Buffer, value: Buffer][], void, undefined>;
+  /** Counts keys by scanning them, so any write to the range conflicts. */
   count(prefix?: Key, options?: RangeOptions): Promise<number>;
+  /** Writes a key. */
   put(key: Key, value: Data, expiry?: Expiry): Promise<void>;
+  /** Like `put`, but encodes the value as JSON. */
   putJson<K extends Key>(key: K, value: ValueOf<K>, expiry?: Expiry): Promise<void>;
+  /** Deletes a key. A missing key is not an error. */
   delete(key: Key): Promise<void>;
+  /** Deletes the keys in [start, end). The commit fails if a shard has more than 10,000 of them. */
   deleteRange(start: Key, end: Key): Promise<void>;
+  /** Like `deleteRange`, for the keys with a nonempty prefix. */
   deletePrefix(prefix: Key): Promise<void>;
+  /** Increments a counter without reading it, so concurrent increments do not conflict. The commit fails if a bound would be exceeded. */
   add(key: Key, amount: number | bigint, bounds?: CounterOptions): Promise<void>;
+  /** Replaces any value with a counter that does not expire. */
   setCounter(key: Key, value: number | bigint): Promise<void>;
+  /** Adds an element to a set. A transaction can change one element of each set. */
   addElement(key: Key, element: Data): Promise<void>;
+  /** Removes an element from a set. A transaction can change one element of each set. */
   removeElement(key: Key, element: Data): Promise<void>;
+  /** Adds an outbox message to a topic. It is delivered only if the transaction commits, in order per key. */
   emit(topic: string, key: Key, payload?: Data, options?: EmitOptions): Promise<void>;
+  /** Removes an outbox message. The commit fails if the message is already gone, so the transaction applies once per message. */
   consume(effect: Effect): Promise<void>;
 }
 
-/** Keeps the current and the prefetched messages alive. Leaving the loop closes it. */
+/** An iterator over outbox messages. It keeps the current and the prefetched messages alive. Leaving the loop closes it. */
 export interface Consumer extends AsyncGenerator<Effect, void, undefined> {
+  /** Closes the consumer at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void>;
   /**
    * Ends the loop, hands back prefetched messages, and waits until all acknowledgments have taken effect.
@@ -550,6 +609,7 @@ export interface Effect {
   /** Increases with each message of a key. */
   readonly position: string;
   readonly timestamp: bigint;
+  /** The number of this delivery attempt, from 1. */
   readonly tries: number;
   /** In `work`, aborts when the handler is overdue. Pass it to whatever the handler awaits. */
   readonly signal: AbortSignal;
@@ -563,23 +623,27 @@ export interface Effect {
   working(): void;
 }
 
+/** The numbers of messages in a topic. */
 export interface Backlog {
   /** Includes running and scheduled messages. */
   readonly pending: number;
+  /** Dead letters. */
   readonly dead: number;
-  /** Of both, in bytes. */
+  /** Of pending messages and dead letters, in bytes. */
   readonly size: number;
   readonly consumers: number;
   /** The time since the oldest pending message was committed. */
   readonly oldestAgeMs: number;
 }
 
+/** An outbox message that reached its topic's limit of deliveries or rejections. */
 export interface DeadLetter extends Pick<Effect, 'topic' | 'key' | 'payload' | 'headers' | 'id' | 'position' | 'timestamp'> {
   /** A timestamp. */
   readonly deadAt: bigint;
   readonly reason: string;
 }
 
+/** A write or deletion that a watch delivers. */
 export interface Change {
   readonly key: Buffer;
   /** Undefined if the key was deleted. */
@@ -591,7 +655,7 @@ export interface Change {
   readonly expired: boolean;
   /** With `oldValues`, the previous value, if there was one. */
   readonly oldValue: Buffer | undefined;
-  /** As in `Row`. */
+  /** Concurrent values in an active-active keyspace, newest first. */
   readonly others: readonly Other[];
   /** With `writers`, those that were recorded. */
   readonly writers: readonly Writer[];
@@ -607,6 +671,7 @@ export interface Writer {
   readonly note: string;
 }
 
+/** A retained version of a key. */
 export interface Version {
   /** Undefined for a deletion. */
   readonly value: Buffer | undefined;
@@ -622,14 +687,19 @@ export interface Mirror extends Iterable<[key: Buffer, value: Buffer]>, Resource
   /** The contents equal the snapshot at this timestamp. */
   readonly timestamp: bigint;
   readonly size: number;
+  /** Returns the value, or undefined if the key does not exist. */
   get(key: Key): Buffer | undefined;
+  /** Returns whether the key exists. */
   has(key: Key): boolean;
-  /** Iterates over one snapshot in key order, as do `keys` and `values`. */
+  /** Iterates over the keys and values of one snapshot, in key order. */
   entries(): IterableIterator<[key: Buffer, value: Buffer]>;
+  /** Iterates over the keys of one snapshot, in order. */
   keys(): IterableIterator<Buffer>;
+  /** Iterates over the values of one snapshot, in key order. */
   values(): IterableIterator<Buffer>;
   /** Waits until the mirror includes the commit with this timestamp. */
   waitFor(timestamp: bigint, options?: { timeoutMs?: number; signal?: AbortSignal }): Promise<void>;
+  /** Stops following the database. Later reads throw. */
   close(): Promise<void>;
 }
 
@@ -644,20 +714,29 @@ export interface Watch extends AsyncIterable<Change>, Resource {
 }
 
 declare const kind: unique symbol;
+/** A write to pass to `commit`, made by a function such as `put`. */
 export interface Mutation { readonly [kind]: 'mutation' }
+/** A condition to pass in `when`, made by a function such as `absent`. */
 export interface Condition { readonly [kind]: 'condition' }
 
+/** Writes a key. */
 export function put(key: Key, value: Data, expiry?: Expiry): Mutation;
+/** Like `put`, but encodes the value as JSON. */
 export function putJson<K extends Key>(key: K, value: ValueOf<K>, expiry?: Expiry): Mutation;
+/** Deletes a key. `delete` is a reserved word, so write `import { delete as remove }`. */
 declare function remove(key: Key): Mutation;
 export { remove as delete };
+/** Deletes the keys in [start, end). The commit fails if a shard has more than 10,000 of them. */
 export function deleteRange(start: Key, end: Key): Mutation;
+/** Like `deleteRange`, for the keys with a nonempty prefix. */
 export function deletePrefix(prefix: Key): Mutation;
 /** Increments a counter. Concurrent increments do not conflict. */
 export function add(key: Key, amount: number | bigint, bounds?: CounterOptions): Mutation;
+/** Replaces any value with a counter that does not expire. */
 export function setCounter(key: Key, value: number | bigint): Mutation;
 /** Adds an element to a set. A commit can change one element of each set. */
 export function addElement(key: Key, element: Data): Mutation;
+/** Removes an element from a set. A commit can change one element of each set. */
 export function removeElement(key: Key, element: Data): Mutation;
 /** Decodes the value of a set into its sorted elements. A missing key has none. */
 export function elements(value: Uint8Array | undefined): Buffer[];
@@ -665,10 +744,13 @@ export function elements(value: Uint8Array | undefined): Buffer[];
 export function emit(topic: string, key: Key, payload?: Data, options?: EmitOptions): Mutation;
 /** Removes an outbox message. The commit fails if it is already gone, so its writes apply exactly once. */
 export function consume(effect: Effect): Mutation;
+/** Holds if the key exists. */
 export function exists(key: Key): Condition;
+/** Holds if the key does not exist. */
 export function absent(key: Key): Condition;
+/** Holds if the key exists and has this value. */
 export function equals(key: Key, value: Data): Condition;
-/** The key is unchanged since it was read with this `Row.version`. */
+/** Holds if the key is unchanged since it was read with this `Row.version`. For a missing key, use `absent`. */
 export function versionEquals(key: Key, version: bigint): Condition;
 
 /** Base class of all errors. Except for UnknownOutcome, the call wrote nothing. Other calls in a transaction's function may have. */
@@ -677,7 +759,9 @@ export class LightconeError extends Error {
   readonly status: string;
   /** The last node contacted. */
   readonly address: string;
+  /** The key of the failed condition, or the one to pass to `settle`. */
   readonly key: Buffer;
+  /** The transaction that the error concerns. */
   readonly txnId: Buffer;
   /** The request field that the node rejected. */
   readonly field: string;
@@ -691,7 +775,7 @@ export class LightconeError extends Error {
 }
 /** The URL or request is invalid. */
 export class InvalidArgument extends LightconeError {}
-/** The keyspace, topic or index does not exist, or the document to update. */
+/** The keyspace, topic or index does not exist, or the document to update is missing. */
 export class NotFound extends LightconeError {}
 /** The certificate or token is missing or rejected, or no node's certificate is trusted. */
 export class Unauthenticated extends LightconeError {}

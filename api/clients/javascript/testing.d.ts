@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Database, Resource } from './index.js';
 
+/** A node that runs for one test. */
 export interface TemporaryDatabase extends Resource {
   /** The URL of its keyspace, which starts empty. */
   readonly url: string;

@@ -17,6 +17,10 @@ filegroup(
 cluster_suite(
     data = [":fixtures"],
     extra_data = {
+        "first_programs_test": [
+            "//:docs/how-to/javascript-client.md",
+            "//:docs/how-to/python-client.md",
+        ],
         "frozen_test": ["//tests/clients:jobs"],
         "go_test": glob(["go/*"]) + [
             "//:docs/how-to/go-client.md",
@@ -41,6 +45,7 @@ cluster_suite(
         ],
     },
     full = [
+        "first_programs_test",
         "go_test",
         "homes_test",
         "idioms_test",

@@ -39,6 +39,7 @@ class _Closing:
     close: Callable[..., Coroutine[Any, Any, None]]
 
     async def aclose(self) -> None:
+        """The same as `close`, for `contextlib.aclosing`."""
         await self.close()
 
     async def __aenter__(self: _Self) -> _Self:
@@ -101,6 +102,7 @@ class Stream(_Closing, AsyncIterator[T]):
         return self._items.popleft()
 
     async def close(self) -> None:
+        """Ends the iteration, and releases the stream."""
         self._cursor.close()
 
     def __del__(self) -> None:
@@ -214,6 +216,7 @@ class Mirror(_Closing, BaseMirror):
     wait_for = awaitable(Replica.wait_for)
 
     async def close(self) -> None:
+        """Stops following the database. Later reads fail."""
         self._core.close()
 
 

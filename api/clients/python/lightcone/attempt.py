@@ -72,12 +72,15 @@ class Attempt:
         return row.value if row.found else None
 
     async def get_many(self, keys: Iterable[Key], *, for_update: bool = False) -> list[bytes | None]:
+        """Like `get`, for several keys in one round trip."""
         return [row.value if row else None for row in await self.get_rows(keys, for_update=for_update)]
 
     async def get_row(self, key: Key, *, for_update: bool = False) -> Row | None:
+        """Like `get`, but includes the version and expiry time."""
         return (await self.get_rows([key], for_update=for_update))[0]
 
     async def get_rows(self, keys: Iterable[Key], *, for_update: bool = False) -> list[Row | None]:
+        """Like `get_many`, but includes the versions and expiry times."""
         wanted = to_keys(keys)
         return rows_of(wanted, await self._get(wanted, for_update))
 

@@ -9,21 +9,23 @@ from .values import Key, expect, key_after, to_key
 
 
 class Backlog(NamedTuple):
+    """The numbers of messages in a topic."""
     pending: int  # including running and scheduled messages
-    dead: int
-    size: int  # of both, in bytes
+    dead: int  # dead letters
+    size: int  # of pending messages and dead letters, in bytes
     consumers: int
     oldest_age: float  # seconds since the oldest pending message was committed
 
 
 class DeadLetter(NamedTuple):
+    """An outbox message that reached its topic's limit of deliveries or rejections."""
     topic: str
     key: bytes
     payload: bytes
     headers: dict[str, str]
     id: str
     position: str
-    timestamp: int  # of its commit
+    timestamp: int  # of the commit that emitted the message
     dead_at: int  # a timestamp
     reason: str
 

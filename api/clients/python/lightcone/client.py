@@ -42,6 +42,7 @@ class BaseDatabase:
 
     @property
     def keyspace(self) -> str:
+        """The name of the keyspace. Assigning it affects only later calls."""
         return self._core.keyspace
 
     @keyspace.setter
@@ -136,7 +137,7 @@ class Client:
 
     async def get_many(self, keys: Iterable[Key], *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
                        at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> list[bytes | None]:
-        """Reads up to 1000 keys from a single snapshot."""
+        """Reads up to 1000 keys from a single snapshot. Returns their values in the same order, with None for a missing key."""
         call, snapshot = self._reading(timeout, traceparent, at, consistency, max_staleness, at_least)
         response = await self._read(call, snapshot, to_keys(keys))
         return [row.value if row.found else None for row in response.rows]
@@ -150,6 +151,7 @@ class Client:
 
     async def get_rows(self, keys: Iterable[Key], *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
                        at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> list[Row | None]:
+        """Like `get_many`, but includes the versions and expiry times."""
         call, snapshot = self._reading(timeout, traceparent, at, consistency, max_staleness, at_least)
         wanted = to_keys(keys)
         return rows_of(wanted, (await self._read(call, snapshot, wanted)).rows)
@@ -211,7 +213,10 @@ class Client:
 
     async def put(self, key: Key, value: Data, *, ttl: Duration | None = None, expires_at: Instant | None = None, when: Iterable[pb.Condition] = (),
                   note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
-        """Writes a key if all conditions hold. It expires `ttl` seconds after the commit or at `expires_at` (default: the keyspace's TTL)."""
+        """Writes a key if all conditions in `when` hold, and returns the commit timestamp.
+
+        The key expires `ttl` seconds after the commit or at `expires_at` (default: the keyspace's TTL). `ttl=math.inf` disables expiry.
+        """
         if ttl is None and expires_at is None and when == () and note == "":
             request = encoding.put(to_key(key), to_bytes(value, "value"), new_txn_id(), self.nodes.newest)
             return (await outcome.commit(self._writing(timeout, traceparent), request, may_settle=True)).timestamp
@@ -225,6 +230,7 @@ class Client:
                               traceparent=traceparent)
 
     async def delete(self, key: Key, *, note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Deletes a key, and returns the commit timestamp. A missing key is not an error."""
         return await self.commit(mutations.delete(key), note=note, timeout=timeout, traceparent=traceparent)
 
     async def delete_range(self, start: Key, end: Key, *, note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
@@ -290,7 +296,10 @@ class Client:
         return await transaction.run(call, kind, function, mutations.to_conditions(when), expect(note, str, "the note"))
 
     async def settle(self, txn_id: bytes, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int | None:
-        """Resolves an UnknownOutcome. Returns the commit timestamp, or None if the transaction is permanently aborted."""
+        """Resolves an UnknownOutcome. Returns the commit timestamp, or None if the transaction is permanently aborted.
+
+        Outcomes are kept for 24 hours. After that, it raises UnknownOutcome with the reason OUTCOME_EXPIRED.
+        """
         status = await outcome.settle(self._call(timeout, traceparent, homes.needs_full_name("a transaction ID")), to_txn_id(txn_id), to_key(key))
         self.nodes.observe(status.timestamp)
         return status.timestamp if status.result == pb.COMMIT_RESULT_COMMITTED else None

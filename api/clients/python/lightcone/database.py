@@ -83,6 +83,7 @@ class Mirror(BaseMirror):
     wait_for = blocking(Replica.wait_for)
 
     def close(self) -> None:
+        """Stops following the database. Later reads fail."""
         self._core.close()
 
     def __enter__(self) -> "Mirror":

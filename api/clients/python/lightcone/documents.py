@@ -25,7 +25,7 @@ class _Document(NamedTuple):
 
 
 class Document(_Document):
-    """Unpacks and compares as a (key, value, cursor) tuple."""
+    """A stored document. Unpacks and compares as a (key, value, cursor) tuple."""
     version = 0  # the commit timestamp, for `if_version`; 0 for a transaction's own write
     expires_at = 0  # a timestamp; 0 = never
 

@@ -26,8 +26,8 @@ class Effect:
         self.headers: dict[str, str] = dict(delivery.effect.headers)
         self.id = delivery.id  # an idempotency key
         self.position = delivery.position  # increases with each message of a key
-        self.timestamp = delivery.timestamp
-        self.tries = delivery.tries
+        self.timestamp = delivery.timestamp  # of the commit that emitted the message
+        self.tries = delivery.tries  # the number of this delivery attempt, from 1
         self._send = answer
         self._is_answered = False
         self._due = math.inf  # when its handler is overdue, even if it has answered

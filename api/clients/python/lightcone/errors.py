@@ -13,8 +13,8 @@ class LightconeError(Exception):
         super().__init__(message)
         self.message = message
         self.address = address  # the last node contacted
-        self.key = key
-        self.txn_id = txn_id
+        self.key = key  # the key of the failed condition, or the one to pass to `settle`
+        self.txn_id = txn_id  # the transaction that the error concerns
         self.field = ""  # the request field that the node rejected
         self.limit = 0  # the limit that was exceeded
         self.retry_after_ms = 0
@@ -33,7 +33,7 @@ class InvalidArgument(LightconeError):
 
 
 class NotFound(LightconeError):
-    """The keyspace, topic or index does not exist, or the document to update."""
+    """The keyspace, topic or index does not exist, or the document to update is missing."""
     status = "NOT_FOUND"
 
 

@@ -9,16 +9,18 @@ from .errors import SnapshotTooOld
 
 
 class Writer(NamedTuple):
-    txn_id: bytes  # all zeros: further writers that were not recorded
+    """A commit that wrote a version."""
+    txn_id: bytes  # all zeros stands for further writers that were not recorded
     user: str  # authenticated; empty without TLS
     note: str  # the caller's own claim, which may contain control characters
 
 
 class Version(NamedTuple):
-    value: bytes | None  # None: a deletion
+    """A retained version of a key."""
+    value: bytes | None  # None for a deletion
     timestamp: int
     expires_at: int  # a timestamp; 0 = never
-    writers: tuple[Writer, ...]  # empty: unknown
+    writers: tuple[Writer, ...]  # empty if the writer is unknown
 
 
 def writers_of(writers: Iterable[pb.Writer]) -> tuple[Writer, ...]:

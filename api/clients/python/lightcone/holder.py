@@ -12,8 +12,9 @@ _VALUE = re.compile(rb"([0-9a-f]{32})(?: (.*))?", re.DOTALL)
 
 
 class Leader(NamedTuple):
+    """The leader of an election, or the holder of a lock."""
     owner: str
-    text: str
+    text: str  # as given to `campaign`
     expires_at: int  # a timestamp that advances with each renewal
 
 

@@ -39,8 +39,12 @@ class BaseLock:
     """
 
     def __init__(self, core: "Ownership") -> None:
-        self.key, self.owner, self.value, self.token, self.condition = core.key, core.owner, core.value, core.token, core.condition
-        self.lost = core.lost
+        self.key = core.key
+        self.owner = core.owner  # 32 hex digits
+        self.value = core.value  # the key's value: `owner`, plus a space and the text for `campaign`
+        self.token = core.token  # the fencing token, greater than any previous owner's
+        self.condition = core.condition  # a commit condition that holds while this owner has the lock
+        self.lost = core.lost  # an event that is set when the lock is lost
         self._core = core
 
     def __repr__(self) -> str:

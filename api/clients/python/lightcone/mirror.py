@@ -164,9 +164,11 @@ class BaseMirror(Mapping[Any, bytes]):
         return iter(self.snapshot())
 
     def items(self) -> ItemsView[bytes, bytes]:
+        """Returns the keys and values of one snapshot, in key order."""
         return self.snapshot().items()
 
     def values(self) -> ValuesView[bytes]:
+        """Returns the values of one snapshot, in key order."""
         return self.snapshot().values()
 
     def __del__(self) -> None:

@@ -57,6 +57,7 @@ def put_json(key: Key, value: object, *, ttl: Duration | None = None, expires_at
 
 
 def delete(key: Key) -> pb.Mutation:
+    """Deletes a key. A missing key is not an error."""
     return pb.Mutation(delete=pb.Delete(key=to_key(key)))
 
 
@@ -69,6 +70,7 @@ def delete_range(start: Key, end: Key) -> pb.Mutation:
 
 
 def delete_prefix(prefix: Key) -> pb.Mutation:
+    """Like `delete_range`, for the keys with a nonempty prefix."""
     start, end = prefix_range(prefix)
     if not start or not end:
         raise InvalidArgument("the prefix to delete must not be empty or consist only of 0xff bytes; use delete_range")
@@ -109,11 +111,12 @@ def add_element(key: Key, element: Data) -> pb.Mutation:
 
 
 def remove_element(key: Key, element: Data) -> pb.Mutation:
+    """Removes an element from a set. A commit can change one element of each set."""
     return pb.Mutation(merge=pb.Merge(key=to_key(key), type=pb.MERGE_TYPE_SET, element=to_bytes(element, "element"), remove=True))
 
 
 def emit(topic: str, key: Key, payload: Data = b"", *, headers: Mapping[str, str] | None = None, not_before: Instant | None = None) -> pb.Mutation:
-    """Adds an outbox message to a topic. Delivery is ordered per key."""
+    """Adds an outbox message to a topic. Delivery is ordered per key. `not_before` delays this message, and later ones with its key."""
     if headers is not None and not (isinstance(headers, Mapping) and all(isinstance(text, (str, bytes)) for text in (*headers, *headers.values()))):
         raise TypeError("the headers must map strings to strings")
     return pb.Mutation(emit=pb.Effect(topic=expect(topic, str, "the topic"), key=to_key(key), payload=to_bytes(payload, "payload"), headers=headers,
@@ -126,14 +129,17 @@ def consume(effect: Effect) -> pb.Mutation:
 
 
 def exists(key: Key) -> pb.Condition:
+    """Holds if the key exists."""
     return pb.Condition(key=to_key(key), exists=True)
 
 
 def absent(key: Key) -> pb.Condition:
+    """Holds if the key does not exist."""
     return pb.Condition(key=to_key(key), absent=True)
 
 
 def equals(key: Key, value: Data) -> pb.Condition:
+    """Holds if the key exists and has this value."""
     return pb.Condition(key=to_key(key), value_equals=to_bytes(value, "value"))
 
 

@@ -16,7 +16,7 @@ class _Pair(NamedTuple):
 
 
 class Row(_Pair):
-    """Unpacks and compares as a (key, value) tuple."""
+    """A key and its value. Unpacks and compares as a (key, value) tuple."""
     expires_at = 0  # a timestamp; 0 = never
     version = 0  # the value's commit timestamp, for `version_equals`; 0 for a transaction's own write
     others: tuple[Other, ...] = ()  # concurrent values in an active-active keyspace, newest first

@@ -22,11 +22,12 @@ class BaseTransaction:
     """
 
     def __init__(self, core: Attempt) -> None:
-        self.id = core.id  # Pass it to `lightcone trace` in hex.
+        self.id = core.id  # 16 bytes; `lightcone trace` takes `id.hex()`
         self.timestamp: int | None = None  # commit timestamp, set after the writes commit
         self._core = core
 
     def put(self, key: Key, value: Data, *, ttl: Duration | None = None, expires_at: Instant | None = None) -> None:
+        """Writes a key. It expires `ttl` seconds after the commit or at `expires_at` (default: the keyspace's TTL)."""
         self._write(mutations.put(key, value, ttl=ttl, expires_at=expires_at))
 
     @overload
@@ -36,33 +37,43 @@ class BaseTransaction:
     def put_json(self, key: PlainKey, value: object, *, ttl: Duration | None = None, expires_at: Instant | None = None) -> None: ...
 
     def put_json(self, key: Any, value: object, *, ttl: Duration | None = None, expires_at: Instant | None = None) -> None:
+        """Like `put`, but encodes the value as JSON."""
         self._write(mutations.put_json(key, value, ttl=ttl, expires_at=expires_at))
 
     def delete(self, key: Key) -> None:
+        """Deletes a key. A missing key is not an error."""
         self._write(mutations.delete(key))
 
     def delete_range(self, start: Key, end: Key) -> None:
+        """Deletes the keys in [start, end). The commit fails if a shard has more than 10,000 of them."""
         self._write(mutations.delete_range(start, end))
 
     def delete_prefix(self, prefix: Key) -> None:
+        """Like `delete_range`, for the keys with a nonempty prefix."""
         self._write(mutations.delete_prefix(prefix))
 
     def add(self, key: Key, amount: int, *, ttl: Duration | None = None, min: int | None = None, max: int | None = None) -> None:
+        """Increments a counter without reading it, so concurrent increments do not conflict. The commit fails if a bound would be exceeded."""
         self._write(mutations.add(key, amount, ttl=ttl, min=min, max=max))
 
     def set_counter(self, key: Key, value: int) -> None:
+        """Replaces any value with a counter that does not expire."""
         self._write(mutations.set_counter(key, value))
 
     def add_element(self, key: Key, element: Data) -> None:
+        """Adds an element to a set. A transaction can change one element of each set."""
         self._write(mutations.add_element(key, element))
 
     def remove_element(self, key: Key, element: Data) -> None:
+        """Removes an element from a set. A transaction can change one element of each set."""
         self._write(mutations.remove_element(key, element))
 
     def emit(self, topic: str, key: Key, payload: Data = b"", *, headers: Mapping[str, str] | None = None, not_before: Instant | None = None) -> None:
+        """Adds an outbox message to a topic. It is delivered only if the transaction commits, in order per key, and not before `not_before`."""
         self._write(mutations.emit(topic, key, payload, headers=headers, not_before=not_before))
 
     def consume(self, effect: Effect) -> None:
+        """Removes an outbox message. The commit fails if the message is already gone, so the transaction applies once per message."""
         self._write(mutations.consume(effect))
 
     def _write(self, mutation: pb.Mutation) -> None:

@@ -10,8 +10,8 @@ from .errors import InvalidArgument
 from .tuples import Packed, pack
 
 T = TypeVar("T")
-Data = str | bytes | bytearray | memoryview
-PlainKey = str | bytes | bytearray | memoryview | tuple[Any, ...]
+Data = str | bytes | bytearray | memoryview  # A string is sent as UTF-8.
+PlainKey = str | bytes | bytearray | memoryview | tuple[Any, ...]  # A tuple is packed.
 
 KEY_SIZE_MAX = 4096
 

@@ -16,16 +16,16 @@ from .runtime_threads import run
 
 class _Triple(NamedTuple):
     key: bytes
-    value: bytes | None  # None: the key was deleted or has expired
+    value: bytes | None  # None if the key was deleted or has expired
     timestamp: int
 
 
 class Change(_Triple):
-    """Unpacks and compares as (key, value, timestamp)."""
+    """A write or deletion that a watch delivers. Unpacks and compares as a (key, value, timestamp) tuple."""
     expires_at = 0  # a timestamp; 0 = never
     expired = False  # the deletion is an expiry
     old_value: bytes | None = None  # with `old_values`, if the key existed
-    others: tuple[Other, ...] = ()  # as in Row
+    others: tuple[Other, ...] = ()  # concurrent values in an active-active keyspace, newest first
     writers: tuple[Writer, ...] = ()  # with `writers`, if any were recorded
 
 
