@@ -232,7 +232,7 @@ uint32_t catalog__fit_node_count(const struct catalog *self,
 
 enum status catalog__refuse_record_ttl(struct err *err) {
     return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "ttl: not supported in a record keyspace, because an expiry has no revision; "
+                   "ttl: not supported in an etcd keyspace, because an expiry has no revision; "
                    "attach the keys to a lease instead");
 }
 

@@ -264,7 +264,7 @@ static const struct args_option create_options[] = {
              "shard; a snapshot may then show a write without an earlier one on another shard"},
     {.name = "etcd",
      .kind = ARGS_FLAG,
-     .help = "create a record keyspace, which can serve the etcd API and is always strict"},
+     .help = "create an etcd keyspace, which can serve the etcd API and is always strict"},
     {.name = "everywhere",
      .kind = ARGS_FLAG,
      .help = "create an active-active keyspace, in which each region commits to its own home"},

@@ -197,7 +197,7 @@ const char *node_stamps_admit(struct node_stamps *self, uint32_t keyspace,
     }
     return take_share(self, now)
                ? NULL
-               : "record keyspaces have reached their limit of commits per second; put more keys "
+               : "etcd keyspaces have reached their limit of commits per second; put more keys "
                  "in each commit";
 }
 
