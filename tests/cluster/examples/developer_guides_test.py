@@ -56,6 +56,8 @@ class GuideTest(unittest.TestCase):
         path = os.pathsep.join([os.path.dirname(os.path.abspath(LIGHTCONE)), os.path.dirname(sys.executable), os.environ["PATH"]])
         state = cls.enterClassContext(tempfile.TemporaryDirectory())
         cls.enterClassContext(mock.patch.dict(os.environ, PATH=path, LIGHTCONED=os.path.abspath(LIGHTCONED), LIGHTCONE_DEV_DIR=state))
+        for name in "LIGHTCONE_ADDRESS", "LIGHTCONE_URL", "LIGHTCONE_CERTS":
+            os.environ.pop(name, None)
         cls.addClassCleanup(subprocess.run, ["lightcone", "dev", "down"], capture_output=True, timeout=120, check=True)
         subprocess.run(["lightcone", "dev", "up", "--port", str(cls.port)], stdout=subprocess.DEVNULL, timeout=120, check=True)
 
