@@ -49,6 +49,37 @@ TEST(test_a_watch_from_now_starts_without_a_timer) {
     }
 }
 
+// The clock stands still within a step, so a turn that does not end must be failed from inside.
+static uint32_t clock_reads_left;
+
+static uint64_t read_clock_sparingly(void *ctx) {
+    (void)ctx;
+    assert_int_not_equal(clock_reads_left--, 0);
+    return world->now_ns;
+}
+
+// Regression: each firing of a leader's timer closed one more logical tick, which set the timer
+// again. The turn went on until the closed timestamp had reached the ceiling.
+TEST(test_a_watcher_whose_clock_is_far_ahead_does_not_hold_the_loop) {
+    enum { WATCHES = 20, CLOCK_READS_PER_STEP = 2000, AHEAD_US = 5000000 };
+    struct world_node *gateway = world_node(world, 4);
+    (void)put(KEY("c"), "1");  // renews the ceiling
+    gateway->wall_offset_us = AHEAD_US;
+    world_node(world, 1)->env.monotonic_ns = read_clock_sparingly;
+    world_node(world, 2)->env.monotonic_ns = read_clock_sparingly;
+    const struct watch_config config = {KEY("b"), KEY("y"),       {0},
+                                        true,     UINT64_MAX / 2, .wake = wake};
+    for (uint32_t ms = 0; ms < 500; ms++) {
+        // Feeds pick replicas at random. Once one waits at a leader, the next fires its timer.
+        if (ms < WATCHES) { watch = watch_open(&gateway->watches, &config); }
+        clock_reads_left = CLOCK_READS_PER_STEP;
+        world_run(world, 1);
+    }
+    assert_int_equal(watch_origin(watch).v, 0);
+    clock_reads_left = CLOCK_READS_PER_STEP;
+    assert_int_not_equal(put(KEY("c"), "1"), 0);
+}
+
 TEST(test_a_heartbeat_replaces_lost_messages) {
     open_at(3, 0);
     world->lose = lose_frontiers;
