@@ -74,6 +74,7 @@ struct write_table {
     struct arena other_entries;
     struct arena values;
     struct path hints[HINT_COUNT];  // of the last insert with each prefix; zeros if none
+    struct path last_version;       // of the last insert of a version
 };
 
 // --- Memory ---
@@ -269,9 +270,11 @@ const struct write_entry *write_table_before(const struct write_table *self,
 // --- Writing ---
 
 // Like search, but climbs an earlier path from `level` only until it encloses the key.
-static struct write_entry *search_near(struct write_entry *head, int level, struct slice key,
-                                       struct path *path) {
-    for (; level < HEIGHT_MAX && path->before[level] != NULL; level++) {
+// After `level_count` levels it starts over at the head.
+static struct write_entry *search_near(struct write_entry *head, int level, int level_count,
+                                       struct slice key, struct path *path) {
+    const int end = level + level_count < HEIGHT_MAX ? level + level_count : HEIGHT_MAX;
+    for (; level < end && path->before[level] != NULL; level++) {
         struct write_entry *before = path->before[level];
         const struct write_entry *next = next_at(before, level);
         if (is_before(before, key) && (next == NULL || !is_before(next, key))) {
@@ -302,8 +305,14 @@ static struct write_entry *find_or_insert(struct write_table *self, enum engine_
     const struct probe probe = probe_of(self, family, key);
     __builtin_prefetch(probe.word, 1);  // it loads during the search
     struct path none = {0};
-    struct path *path = family == ENGINE_LOCAL ? hint_of(self, key) : &none;
-    struct write_entry *entry = search_near(self->heads[family], height - 1, key, path);
+    // Bulk work writes runs of neighboring versions. Other versions lie far apart, so climbing
+    // their path would not pay.
+    const bool is_version = family == ENGINE_VERSION;
+    struct path *path = family == ENGINE_LOCAL ? hint_of(self, key)
+                        : is_version           ? &self->last_version
+                                               : &none;
+    struct write_entry *entry =
+        search_near(self->heads[family], height - 1, is_version ? 1 : HEIGHT_MAX, key, path);
     if (entry != NULL && slice_equal(write_entry_key(entry), key)) { return entry; }
     entry = entry_create(self, family, key, height);
     for (int level = 0; level < height; level++) {
