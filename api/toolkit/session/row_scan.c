@@ -5,10 +5,12 @@
 #include "api/toolkit/base/progress.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/base/wait.h"
+#include "dataplane/base/system_time.h"
 
 #define RETRY_NS UINT64_C(60000000000)
 enum {
-    PAGE_ROWS = 4096,  // each page costs the shard loop the same, whatever its size
+    PAGE_ROWS = 4096,   // each page costs the shard loop the same, whatever its size
+    PAGE_KEYS = 10000,  // without values; the most that a node allows
     PAUSE_MS = 200,
 };
 
@@ -49,7 +51,7 @@ static enum status read_row(struct row_scan *self, const struct lc_row **out, st
                                             .start = self->after.size > 0 ? buf_slice(&self->after)
                                                                           : self->start,
                                             .end = self->end,
-                                            .page_rows = PAGE_ROWS,
+                                            .page_rows = self->omits_values ? PAGE_KEYS : PAGE_ROWS,
                                             .keys_only = self->omits_values,
                                             .consistency = self->at != 0 ? LC_AT : LC_STRONG,
                                             .at = self->at};
@@ -71,7 +73,7 @@ static enum status read_row(struct row_scan *self, const struct lc_row **out, st
 }
 
 enum status row_scan_next(struct row_scan *self, const struct lc_row **out, struct err *err) {
-    const uint64_t begin_ns = progress_now_ns();
+    const uint64_t begin_ns = system_time_ns(CLOCK_MONOTONIC_COARSE);  // cheap enough for each row
     enum status st = read_row(self, out, err);
     while (!self->omits_values && row_scan_retries(st, begin_ns)) {
         session_note_retry(self->session, err);

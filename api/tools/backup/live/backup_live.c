@@ -136,7 +136,7 @@ struct live {
 
 static enum status next(struct store_source *source, struct store_row *out, struct err *err) {
     struct live *self = (struct live *)source;
-    const uint64_t begin_ns = progress_now_ns();
+    const uint64_t begin_ns = system_time_ns(CLOCK_MONOTONIC_COARSE);  // cheap enough for each row
     const struct lc_row *row = NULL;
     // A renewal that fails leaves many more chances, and the read itself fails once it is too late.
     if (self->backup != NULL && self->backup->pin != 0 && begin_ns >= self->renew_ns) {
