@@ -8,18 +8,22 @@ from goals import baseline
 from goals.commands import cli, expect, timed
 from goals.ratio import Ratio, alternate
 from goals.rows import MIDDLE, Rows, count_rows, generated
-from measure import Result
+from measure import Result, settle
 from peers import Postgres
 
 GOALS = {"import": None, "count": 0.7, "export": None, "backup": 1, "restore": 1.2, "range-delete": 1}
+SETTLE_S = 60
 Jobs = dict[str, Callable[[], object]]
 
 
 def run_jobs(jobs: Jobs, chosen: Sequence[str], count: Callable[[str], int], rows: Rows, folder: pathlib.Path) -> dict[str, Result]:
-    """Also runs the jobs that the chosen ones need, and checks all results."""
+    """Also runs the jobs that the chosen ones need, and checks all results. The untimed job `settle` precedes each of them."""
     needed = {"import", *chosen, *(["backup"] if "restore" in chosen else []), *(["restore"] if "backup" in chosen else [])}
     jobs = {**jobs, "count": lambda: expect("imported rows", count("original"), rows.count)}
-    results = {name: timed(jobs[name], folder, rows.below_middle if name == "range-delete" else rows.count) for name in GOALS if name in needed}
+    results = {}
+    for name in (name for name in GOALS if name in needed):
+        jobs["settle"]()
+        results[name] = timed(jobs[name], folder, rows.below_middle if name == "range-delete" else rows.count)
     expect("remaining rows", count("original"), rows.count - (rows.below_middle if "range-delete" in needed else 0))
     if "restore" in needed:
         expect("restored rows", count("restored"), rows.count)
@@ -33,6 +37,7 @@ def run_ours(rows: Rows, chosen: Sequence[str]) -> dict[str, Result]:
         folder = pathlib.Path(peer.cluster.directory.name)
         baseline.create(peer, "original")
         jobs: Jobs = {
+            "settle": lambda: settle(peer.pids, SETTLE_S),
             "import": lambda: cli(peer, "kv", "import", "original", rows.path),
             "export": lambda: cli(peer, "kv", "export", "original", folder / "export.csv"),
             "backup": lambda: cli(peer, "backup", "create", "original", "--to", folder / "backup", "--rate=0"),
@@ -46,6 +51,8 @@ def run_postgres(rows: Rows, chosen: Sequence[str]) -> dict[str, Result]:
     with Postgres() as peer:
         peer.sql("create table original (key text primary key, value text); create table restored (like original)")
         jobs: Jobs = {
+            # Otherwise it would depend on the earlier jobs whether a delete logs whole pages, which takes ten times the bytes.
+            "settle": lambda: peer.sql("checkpoint"),
             "import": lambda: peer.sql(rf"\copy original from '{rows.path}' csv header"),
             "export": lambda: peer.sql(r"\copy (select * from original order by key) to export.csv csv header"),
             "backup": lambda: peer.sql(r"\copy original to backup"),
