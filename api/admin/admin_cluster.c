@@ -272,6 +272,10 @@ static void fill_health(struct admin_call *call, Lightcone__V1__Node *out) {
     if (health.fault == OPERATIONS_FAULT_CORRUPT) { state = "corrupt"; }
     out->disk_state = admin__text(call, operations_is_full(&health) ? "full" : state);
     out->disk_free_percent = health.free_percent;
+    const struct operations *operations = node_core_operations(admin__core(call));
+    if (operations != NULL) {
+        out->loop_busy_percent = operations_busy_percent(operations, (struct node_id){out->id});
+    }
     const char *fault = node_core_clock_fault(admin__core(call), (struct node_id){out->id});
     out->clock_state = admin__text(call, fault != NULL ? fault : "ok");
 }

@@ -390,7 +390,7 @@ static void explain_node_facts(const struct operations *self, const struct opera
         operations__say(to->fact, to->ctx,
                         "its shard loop is %" PRIu32
                         "%% busy; per second, it leads %.0f requests and applies %.0f writes",
-                        operations__busy_percent(self, place->node->id),
+                        operations_busy_percent(self, place->node->id),
                         place->rates.of[OPERATIONS_LED], place->rates.of[OPERATIONS_APPLIED]);
     }
     if (place->refusal != NULL) {
@@ -418,7 +418,7 @@ static void explain_saturation(const struct operations_view *view,
     uint32_t count = 0;
     for (uint32_t i = 0; i < view->count; i++) {
         if (view->places[i].refusal != NULL) { continue; }
-        sum += operations__busy_percent(view->operations, view->places[i].node->id);
+        sum += operations_busy_percent(view->operations, view->places[i].node->id);
         count++;
     }
     if (count == 0 || sum < OPERATIONS_SATURATED_PERCENT * count) { return; }

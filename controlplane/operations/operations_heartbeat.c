@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A heartbeat is the node's health, then three lists, each behind its count. The load and the
-// affinity may follow, and after them the obstacles to splits and the controller's moves.
+// affinity may follow, and after them the obstacles to splits and the controller's moves. Follower
+// reads come last, if there are any.
 #include "controlplane/operations/operations_heartbeat.h"
 
 #include <string.h>
@@ -45,6 +46,14 @@ static void encode_moves(struct codec_writer *w, const struct operations_heartbe
     }
 }
 
+static void encode_follower_reads(struct codec_writer *w, const struct operations_heartbeat *self) {
+    codec_put_varint(w, self->follower_read_count);
+    for (uint32_t i = 0; i < self->follower_read_count; i++) {
+        codec_put_varint(w, self->follower_reads[i].shard.v);
+        codec_put_varint(w, self->follower_reads[i].requests);
+    }
+}
+
 void operations_heartbeat_encode(struct codec_writer *w, const struct operations_heartbeat *self) {
     codec_put_varint(w, self->health.boot);
     codec_put_varint(w, self->health.free_percent);
@@ -71,6 +80,7 @@ void operations_heartbeat_encode(struct codec_writer *w, const struct operations
         encode_load(w, self);
         encode_affinity(w, self);
         if (self->has_moves) { encode_moves(w, self); }
+        if (self->has_moves && self->follower_read_count > 0) { encode_follower_reads(w, self); }
     }
 }
 
@@ -121,6 +131,15 @@ static void decode_moves(struct codec_reader *r, struct operations_heartbeat *ou
     }
 }
 
+static void decode_follower_reads(struct codec_reader *r, struct operations_heartbeat *out) {
+    out->follower_read_count = get_up_to(r, HEAT_SAMPLES_A_SECOND);
+    if (out->follower_read_count == 0) { codec_fail(r); }
+    for (uint32_t i = 0; i < out->follower_read_count; i++) {
+        out->follower_reads[i].shard.v = codec_get_varint(r);
+        out->follower_reads[i].requests = get_up_to(r, INT32_MAX);
+    }
+}
+
 enum status operations_heartbeat_decode(struct slice body, struct operations_heartbeat *out) {
     struct codec_reader r;
     codec_reader_init(&r, body);
@@ -154,5 +173,7 @@ enum status operations_heartbeat_decode(struct slice body, struct operations_hea
     }
     out->has_moves = codec_remaining(&r) > 0;
     if (out->has_moves) { decode_moves(&r, out); }
+    out->follower_read_count = 0;
+    if (codec_remaining(&r) > 0) { decode_follower_reads(&r, out); }
     return codec_finish(&r);
 }

@@ -126,6 +126,12 @@ struct operations_heartbeat {
     bool has_moves;              // needs `has_load`, and cluster version 14
     uint32_t move_count;
     struct operations_move moves[OPERATIONS_MOVES_MAX];  // its controller's latest orders
+    // The reads of its latest second that are in no shard's `rate`. Sent only with `has_moves`.
+    uint32_t follower_read_count;
+    struct operations_follower_reads {
+        struct shard_id shard;
+        uint32_t requests;
+    } follower_reads[HEAT_SAMPLES_A_SECOND];
 };
 
 void operations_heartbeat_encode(struct codec_writer *w, const struct operations_heartbeat *self);

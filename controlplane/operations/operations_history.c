@@ -5,6 +5,7 @@
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -19,12 +20,14 @@ struct track {
     uint32_t active;  // in which it last had requests
     bool split;       // it appeared through a split
     bool gone;
-    float *rates;  // a ring of OPERATIONS_INTERVALS; NULL = all zero
+    uint64_t follower_reads;  // the shard's total at the latest recording
+    float *rates;             // a ring of OPERATIONS_INTERVALS; NULL = all zero
 };
 
 struct operations_history {
     const struct operations *operations;
     int64_t started_ns;
+    int64_t recorded_ns;
     uint32_t interval;
     uint32_t recordings;  // in that interval; 0 = none ever
     uint32_t count;
@@ -91,12 +94,23 @@ static void insert(struct operations_history *self, uint32_t at,
     const bool is_new = self->interval > 0 || self->recordings > 1;
     self->tracks[at] = (struct track){shard->id, bytes_ref(shard->start), .first = self->interval,
                                       .split = is_new && shard->split_off};
+    self->tracks[at].follower_reads =
+        operations__shard(self->operations, shard->id)->follower_reads;
+}
+
+// Recordings are a second apart, unless this node was cut off or suspended in between.
+static uint64_t take_follower_rate(const struct operations_history *self, struct track *track) {
+    const uint64_t total = operations__shard(self->operations, track->id)->follower_reads;
+    const uint64_t added = total - min_u64(total, track->follower_reads);
+    const int64_t seconds = (self->operations->now_ns - self->recorded_ns) / OPERATIONS_SECOND;
+    track->follower_reads = total;
+    return seconds > 1 ? added / (uint64_t)seconds : added;
 }
 
 static void note_rate(const struct operations_history *self, struct track *track,
                       const struct shard_descriptor *shard) {
     const struct operations_usage usage = operations_usage_of(self->operations, shard);
-    const uint32_t rate = usage.known ? usage.rate : 0;
+    const uint64_t rate = (usage.known ? usage.rate : 0) + take_follower_rate(self, track);
     track->last = self->interval;
     track->gone = false;
     if (rate > 0) {
@@ -133,6 +147,7 @@ void operations_history_record(struct operations_history *self) {
         note_rate(self, &self->tracks[at++], shard);
     }
     (void)skip_gone(self, at, UINT64_MAX);
+    self->recorded_ns = now_ns;
 }
 
 // --- Reading

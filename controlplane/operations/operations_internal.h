@@ -49,6 +49,9 @@ struct operations_meter {
     double counted[HEAT_CLASS_COUNT];  // requests in the second being measured
     struct operations_average rate;
     double rates[HEAT_CLASS_COUNT];  // its parts, while it is led here
+    // Reads served here that are no part of the rate: in the second being measured, and the last.
+    double follower_reads_counted;
+    uint32_t follower_reads;
 };
 
 struct operations_report {
@@ -101,9 +104,10 @@ struct operations_shard {
     bool led_here;
     struct operations_meter meter;
     struct operations_report report;
-    int64_t measured_ns;  // when the first report of its epoch arrived
-    int64_t hot_ns;       // since when it has been hot, also before a split; 0 = it is not
-    int64_t awaits_ns;    // since when a split by size or load has been due; 0 = none is
+    uint64_t follower_reads;  // that all nodes have reported since this one started
+    int64_t measured_ns;      // when the first report of its epoch arrived
+    int64_t hot_ns;           // since when it has been hot, also before a split; 0 = it is not
+    int64_t awaits_ns;        // since when a split by size or load has been due; 0 = none is
     bool awaits_load_split;
     uint64_t yielded_epoch;  // in which a move was canceled for a split
     struct operations_affinity affinity;
@@ -207,7 +211,6 @@ struct operations_rates operations__rates(const struct operations *self,
 // Returns the loop time of a node that serves these rates, without its background work.
 uint32_t operations__busy(const struct operations *self, struct node_id node,
                           struct operations_rates rates);
-uint32_t operations__busy_percent(const struct operations *self, struct node_id node);
 // Returns whether `to` is nearly saturated and busier than `from`, whatever their rates say.
 bool operations__is_busier(const struct operations *self, struct node_id to, struct node_id from);
 // Returns whether this node leads the shard, and has measured its rate itself.

@@ -32,6 +32,12 @@ void operations_count(struct operations *self, struct shard_id shard, enum heat_
     if (known != NULL) { known->meter.counted[class] += requests; }
 }
 
+void operations_count_follower_reads(struct operations *self, struct shard_id shard,
+                                     double requests) {
+    struct operations_shard *known = operations__find_shard(self, shard);
+    if (known != NULL) { known->meter.follower_reads_counted += requests; }
+}
+
 // A plain mean at first, so that the average does not have to climb from zero.
 static void average_in(struct operations_average *self, double value) {
     self->seconds += self->seconds < AVERAGE_SECONDS;
@@ -58,7 +64,11 @@ void operations_measure(struct operations *self, const struct operations_second 
         if (self->shards[i].led_here) {
             if ((int64_t)second->start_ns >= meter->since_ns) { average_meter(meter); }
             self->led_rate += meter->rate.value;
+        } else {
+            meter->follower_reads_counted += meter->counted[HEAT_READ];  // at a closed timestamp
         }
+        meter->follower_reads = rounded(meter->follower_reads_counted);
+        meter->follower_reads_counted = 0;
         memset(meter->counted, 0, sizeof(meter->counted));
     }
 }
@@ -121,6 +131,18 @@ uint32_t operations_prominent(const struct operations *self,
     return count;
 }
 
+// A second's sample cannot name more shards than fit.
+static void report_follower_reads(const struct operations *self, struct operations_heartbeat *out) {
+    out->follower_read_count = 0;
+    for (uint32_t i = 0; i < self->shard_count && out->follower_read_count < HEAT_SAMPLES_A_SECOND;
+         i++) {
+        const struct operations_shard *known = &self->shards[i];
+        if (known->meter.follower_reads == 0) { continue; }
+        out->follower_reads[out->follower_read_count++] =
+            (struct operations_follower_reads){known->id, known->meter.follower_reads};
+    }
+}
+
 void operations_report_load(const struct operations *self, struct operations_heartbeat *heartbeat) {
     heartbeat->has_load = true;
     heartbeat->load_split = self->load_split;
@@ -137,7 +159,9 @@ void operations_report_load(const struct operations *self, struct operations_hea
         }
     }
     heartbeat->has_moves = operations__has_load_moves(self);
-    if (heartbeat->has_moves) { operations__report_moves(self, heartbeat); }
+    if (!heartbeat->has_moves) { return; }
+    operations__report_moves(self, heartbeat);
+    report_follower_reads(self, heartbeat);
 }
 
 // A node's loop also works as a gateway and follower for shards led elsewhere. If it serves few
@@ -194,6 +218,11 @@ void operations__hear_load(struct operations *self, struct operations_node *node
         known->report.obstacle = heartbeat->has_moves ? item->obstacle : OPERATIONS_NOT_HOT;
         known->awaits_load_split = heartbeat->has_moves && item->awaits_split;
     }
+    for (uint32_t i = 0; i < heartbeat->follower_read_count; i++) {
+        const struct operations_follower_reads *item = &heartbeat->follower_reads[i];
+        struct operations_shard *known = operations__find_shard(self, item->shard);
+        if (known != NULL) { known->follower_reads += item->requests; }
+    }
 }
 
 // Until both halves are measured, their nodes would otherwise look more or less busy than they are.
@@ -242,7 +271,7 @@ uint32_t operations__busy(const struct operations *self, struct node_id node,
     return (uint32_t)min_u64(operations__node(self, node)->load.busy, rounded(most));
 }
 
-uint32_t operations__busy_percent(const struct operations *self, struct node_id node) {
+uint32_t operations_busy_percent(const struct operations *self, struct node_id node) {
     const uint32_t busy = operations__node(self, node)->load.busy;
     return (uint32_t)min_u64((busy + OPERATIONS_LOAD_PER_PERCENT / 2) / OPERATIONS_LOAD_PER_PERCENT,
                              100);
@@ -250,7 +279,7 @@ uint32_t operations__busy_percent(const struct operations *self, struct node_id 
 
 // Rates do not show a slower machine, or the work of a gateway.
 bool operations__is_busier(const struct operations *self, struct node_id to, struct node_id from) {
-    return operations__busy_percent(self, to) >= OPERATIONS_SATURATED_PERCENT &&
+    return operations_busy_percent(self, to) >= OPERATIONS_SATURATED_PERCENT &&
            operations__node(self, to)->load.busy >= operations__node(self, from)->load.busy;
 }
 

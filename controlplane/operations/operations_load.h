@@ -25,6 +25,8 @@ struct operations_usage operations_usage_of(const struct operations *self,
 // Returns the last size reported, however old, or 0 if the shard has split or merged since.
 uint64_t operations_current_size(const struct operations *self,
                                  const struct shard_descriptor *shard);
+// Returns the share of its time in which a node's shard loop works, by its latest heartbeat.
+uint32_t operations_busy_percent(const struct operations *self, struct node_id node);
 // Returns the load at which a shard is hot: ranges.busy_percent.
 uint32_t operations_hot_load(const struct operations *self);
 
@@ -55,6 +57,9 @@ struct operations_second {
 // Attributes requests to a shard, for the next operations_measure.
 void operations_count(struct operations *self, struct shard_id shard, enum heat_class class,
                       double requests);
+// Likewise for reads that any replica could have served. Only the history counts them.
+void operations_count_follower_reads(struct operations *self, struct shard_id shard,
+                                     double requests);
 void operations_measure(struct operations *self, const struct operations_second *second);
 
 // Returns whether a shard led here has enough of this node's load to be in every heartbeat.
@@ -68,7 +73,8 @@ bool operations_needs_partner(const struct operations *self, struct shard_id sha
 void operations_report_load(const struct operations *self, struct operations_heartbeat *heartbeat);
 
 // --- History
-// Request rates by key range over time, with splits and merges.
+// The rates of all requests, including follower reads, by key range over time, with splits and
+// merges.
 // Invariants: it is derived from heartbeats and successive shard maps, and lives only in memory.
 // Ownership:  the operations are borrowed, and outlive it; a range lives during its visit.
 // See:        docs/how-to/scaling.md; tests/unit/controlplane/operations/operations_load_test.c

@@ -32,8 +32,8 @@ void operations__note_move(struct operations *self, const struct operations_view
                                            .cause = cause,
                                            .from = from,
                                            .to = to,
-                                           .from_percent = operations__busy_percent(self, from),
-                                           .to_percent = operations__busy_percent(self, to)};
+                                           .from_percent = operations_busy_percent(self, from),
+                                           .to_percent = operations_busy_percent(self, to)};
     known->move_ns = self->now_ns;
     known->announces_move = true;
     if (cause == OPERATIONS_CAUSE_SPLIT) { known->yielded_epoch = shard->epoch; }

@@ -65,7 +65,7 @@ static void update(const struct operations_view *view, uint32_t at, struct opera
     double excess = ratio > TOLERANCE ? CAUTION * (ratio - TOLERANCE) : 0;
     if (excess > EXCESS_MAX) { excess = EXCESS_MAX; }
     const bool is_bottleneck =
-        operations__busy_percent(self, node->id) >= OPERATIONS_SATURATED_PERCENT &&
+        operations_busy_percent(self, node->id) >= OPERATIONS_SATURATED_PERCENT &&
         node->load.busy >= LEAD_MIN * others.weighted_busy / others.work;
     if (is_bottleneck || excess < node->excess_cost) {
         approach(&node->excess_cost, excess, elapsed_ns, AVERAGE_NS);
@@ -75,7 +75,7 @@ static void update(const struct operations_view *view, uint32_t at, struct opera
 static bool may_have_slow_node(const struct operations *self) {
     for (uint32_t i = 0; i < self->node_count; i++) {
         if (self->nodes[i].excess_cost > 0 ||
-            operations__busy_percent(self, self->nodes[i].id) >= OPERATIONS_SATURATED_PERCENT) {
+            operations_busy_percent(self, self->nodes[i].id) >= OPERATIONS_SATURATED_PERCENT) {
             return true;
         }
     }

@@ -7,7 +7,10 @@ lightcone_cc_library(
         "*.c",
         "*_internal.h",
     ]),
-    hdrs = ["heat.h"],
+    hdrs = [
+        "heat.h",
+        "heat_followers.h",
+    ],
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

@@ -8,6 +8,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/prng.h"
 #include "txn/command/command_txn.h"
+#include "txn/heat/heat_followers.h"
 #include "txn/heat/heat_internal.h"
 
 #include <stdlib.h>
@@ -143,11 +144,14 @@ static void describe(struct heat *self, struct heat_sample *sample, struct use *
 
 // --- Notes
 
+// Any replica may serve a read at a timestamp, but only the leader can while the timestamp is
+// recent. That is how a transaction reads a keyspace of one shard, and how a scan continues.
 bool heat__needs_leader(enum command_kind kind, struct slice payload) {
     struct command_snapshot snapshot;
     return kind == COMMAND_COMMIT || kind == COMMAND_PREPARE ||
            (command_snapshot_peek(payload, &snapshot) == STATUS_OK &&
-            command_consistency_is_strong(snapshot.consistency));
+            (command_consistency_is_strong(snapshot.consistency) ||
+             snapshot.consistency == COMMAND_AT));
 }
 
 void heat_note(struct heat *self, uint64_t now_ns, struct shard_id shard, enum command_kind kind,
@@ -217,6 +221,17 @@ struct heat_totals heat_of_second(const struct heat *self, uint64_t number,
     }
     return (struct heat_totals){second->requests,
                                 second->busy_ns + second->requests * self->request_cost_ns};
+}
+
+void heat_follower_reads(const struct heat *self, uint64_t number,
+                         void (*count)(void *ctx, struct shard_id shard, double requests),
+                         void *ctx) {
+    const struct second *second = &self->seconds[number % HEAT_SECONDS];
+    const uint64_t samples = second->number == number ? sample_count(second) : 0;
+    for (uint64_t i = 0; i < samples; i++) {
+        if (second->uses[i].needs_leader) { continue; }
+        count(ctx, second->samples[i].shard, (double)second->requests / (double)samples);
+    }
 }
 
 static int compare_ids(const void *a, const void *b) {

@@ -5,6 +5,9 @@
 #include "api/toolkit/session/call.h"
 #include "api/toolkit/session/columns.h"
 
+// With --quiet, whose columns scripts rely on.
+#define LAYOUT ">NODE, STATE, ~CLIENTS, ~PEERS, ~REGION, ~ZONE, SILENT FOR, CLOCK, DISK, >FREE"
+
 static enum cli_exit run_list(struct cli *cli) {
     const Lightcone__V1__NodeListResponse *list = ASK(cli, NodeList, NULL, NULL, .direct = true);
     if (list == NULL) { return cli->failure; }
@@ -12,8 +15,7 @@ static enum cli_exit run_list(struct cli *cli) {
     for (size_t i = 0; i < list->n_nodes; i++) {
         admin_json_describe(columns_row(out), &list->nodes[i]->base);
     }
-    columns_show(out, "nodes", NULL,
-                 ">NODE, STATE, ~CLIENTS, ~PEERS, ~REGION, ~ZONE, SILENT FOR, CLOCK, DISK, >FREE");
+    columns_show(out, "nodes", NULL, cli->quiet ? LAYOUT : LAYOUT ", >LOAD");
     return CLI_OK;
 }
 
@@ -25,7 +27,8 @@ const struct cli_command commands_node_list = {
     .details =
         "STATE is `suspect` if the responding node has not heard from that node recently. Use "
         "`node show` to query a node directly. A node whose CLOCK or DISK is not `ok` transfers "
-        "its leaderships to other nodes.",
+        "its leaderships to other nodes. LOAD is the share of the last few seconds in which the "
+        "node's shard loop was working.",
     .examples = "  lightcone node list\n",
     .run = run_list,
     .any_cluster_version = true,

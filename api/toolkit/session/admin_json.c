@@ -29,10 +29,14 @@ static void describe_node(struct columns *out, const Lightcone__V1__Node *node) 
                   node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LIVE ||
                       (ordered && node->silent_ms == 0));
     columns_fields(out, node,
-                   "silent_ms[SILENT FOR:ms|-] disk_state(disk_state[DISK] disk_free_percent) "
+                   "silent_ms[SILENT FOR:ms|-] "
+                   "disk_state(disk_state[DISK] disk_free_percent loop_busy_percent) "
                    "clock_state?[CLOCK] rpc_address[CLIENTS] peer_address[PEERS] region[REGION] "
                    "zone[ZONE] host?");
-    if (node->disk_state[0] != '\0') { columns_cell(out, "FREE", "%u%%", node->disk_free_percent); }
+    if (node->disk_state[0] != '\0') {
+        columns_cell(out, "LOAD", "%u%%", node->loop_busy_percent);
+        columns_cell(out, "FREE", "%u%%", node->disk_free_percent);
+    }
     cli_json_set(out->json, "latitude", json_real(node->latitude_microdegrees / 1e6));
     cli_json_set(out->json, "longitude", json_real(node->longitude_microdegrees / 1e6));
     columns_fields(out, node, "version");

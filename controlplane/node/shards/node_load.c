@@ -14,6 +14,7 @@
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_range.h"
 #include "txn/heat/heat.h"
+#include "txn/heat/heat_followers.h"
 
 #include <string.h>
 
@@ -210,6 +211,10 @@ static void count_requests(void *ctx, struct shard_id shard, enum heat_class cla
     operations_count(ctx, shard, class, requests);
 }
 
+static void count_follower_reads(void *ctx, struct shard_id shard, double requests) {
+    operations_count_follower_reads(ctx, shard, requests);
+}
+
 static void release_shares(struct node_load *self) {
     for (uint32_t i = 0; i < CATALOG_KEYSPACES_MAX; i++) {
         metric_release(self->shares[i]);
@@ -247,6 +252,8 @@ void node_load_measure(struct node_load *self, uint64_t now_ns) {
     for (; self->second < current; self->second++) {
         const struct heat_totals totals =
             heat_of_second(self->lane->heat, self->second, count_requests, self->config.operations);
+        heat_follower_reads(self->lane->heat, self->second, count_follower_reads,
+                            self->config.operations);
         operations_measure(
             self->config.operations,
             &(struct operations_second){self->second * SECOND, totals.busy_ns, totals.requests});

@@ -100,7 +100,7 @@ class VerdictTest(unittest.TestCase):
         waited = self.command("cluster status --wait-healthy --timeout 1000", check=False)
         self.assertEqual(waited.returncode, 1)
         self.assertIn("timed out: ", waited.stderr)
-        self.assertRegex(self.command("node list").stdout, r"(?m)^ *1 .* [1-9]\d*%\n.*\n *3 .* full +0%$")
+        self.assertRegex(self.command("node list").stdout, r"(?m)^ *1 .* [1-9]\d*% +\d+%\n.*\n *3 .* full +0% +\d+%$")
         self.assertRegex(self.command("node show 3").stdout, r"space +[\d.]+ .iB free, reserve .*\nwrites +refused")
 
     # Regression: --wait-healthy succeeded although a restart would have cost a shard its quorum.

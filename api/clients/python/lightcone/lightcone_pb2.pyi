@@ -1943,7 +1943,7 @@ class Mutation(_message.Message):
     def __init__(self, put: _Optional[_Union[Put, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., delete_range: _Optional[_Union[DeleteRange, _Mapping]] = ..., merge: _Optional[_Union[Merge, _Mapping]] = ..., emit: _Optional[_Union[Effect, _Mapping]] = ..., consume: _Optional[_Union[EffectRef, _Mapping]] = ..., assign: _Optional[_Union[Assign, _Mapping]] = ..., put_expiring: _Optional[_Union[PutExpiring, _Mapping]] = ..., increment: _Optional[_Union[Increment, _Mapping]] = ..., assign_expiring: _Optional[_Union[AssignExpiring, _Mapping]] = ...) -> None: ...
 
 class Node(_message.Message):
-    __slots__ = ["clock_state", "disk_free_percent", "disk_state", "host", "id", "latitude_microdegrees", "longitude_microdegrees", "peer_address", "region", "rpc_address", "silent_ms", "state", "version", "zone"]
+    __slots__ = ["clock_state", "disk_free_percent", "disk_state", "host", "id", "latitude_microdegrees", "longitude_microdegrees", "loop_busy_percent", "peer_address", "region", "rpc_address", "silent_ms", "state", "version", "zone"]
     CLOCK_STATE_FIELD_NUMBER: _ClassVar[int]
     DISK_FREE_PERCENT_FIELD_NUMBER: _ClassVar[int]
     DISK_STATE_FIELD_NUMBER: _ClassVar[int]
@@ -1951,6 +1951,7 @@ class Node(_message.Message):
     ID_FIELD_NUMBER: _ClassVar[int]
     LATITUDE_MICRODEGREES_FIELD_NUMBER: _ClassVar[int]
     LONGITUDE_MICRODEGREES_FIELD_NUMBER: _ClassVar[int]
+    LOOP_BUSY_PERCENT_FIELD_NUMBER: _ClassVar[int]
     PEER_ADDRESS_FIELD_NUMBER: _ClassVar[int]
     REGION_FIELD_NUMBER: _ClassVar[int]
     RPC_ADDRESS_FIELD_NUMBER: _ClassVar[int]
@@ -1965,6 +1966,7 @@ class Node(_message.Message):
     id: int
     latitude_microdegrees: int
     longitude_microdegrees: int
+    loop_busy_percent: int
     peer_address: str
     region: str
     rpc_address: str
@@ -1972,7 +1974,7 @@ class Node(_message.Message):
     state: NodeState
     version: int
     zone: str
-    def __init__(self, id: _Optional[int] = ..., peer_address: _Optional[str] = ..., rpc_address: _Optional[str] = ..., region: _Optional[str] = ..., zone: _Optional[str] = ..., latitude_microdegrees: _Optional[int] = ..., longitude_microdegrees: _Optional[int] = ..., state: _Optional[_Union[NodeState, str]] = ..., version: _Optional[int] = ..., silent_ms: _Optional[int] = ..., disk_state: _Optional[str] = ..., disk_free_percent: _Optional[int] = ..., clock_state: _Optional[str] = ..., host: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., peer_address: _Optional[str] = ..., rpc_address: _Optional[str] = ..., region: _Optional[str] = ..., zone: _Optional[str] = ..., latitude_microdegrees: _Optional[int] = ..., longitude_microdegrees: _Optional[int] = ..., state: _Optional[_Union[NodeState, str]] = ..., version: _Optional[int] = ..., silent_ms: _Optional[int] = ..., disk_state: _Optional[str] = ..., disk_free_percent: _Optional[int] = ..., clock_state: _Optional[str] = ..., host: _Optional[str] = ..., loop_busy_percent: _Optional[int] = ...) -> None: ...
 
 class NodeChangeRequest(_message.Message):
     __slots__ = ["action", "by", "nodes", "plan"]

@@ -308,6 +308,26 @@ TEST(test_load_history_marks_splits_and_merges_until_they_age_out) {
     assert_int_equal(range_count, 0);
 }
 
+// Regression: the history lacked the reads that `shard hot` counted.
+TEST(test_load_history_adds_the_follower_reads_of_all_nodes) {
+    start("aaa", 1);
+    const struct shard_id id = {FIRST};
+    const uint32_t follower = world->shards[FIRST].leader % 3 + 1;
+    world->shards[FIRST].rate = 100;
+    world_run(world, MINUTE);
+    for (uint32_t second = 0; second < 30; second++) {
+        for (uint32_t node = 1; node <= 3; node++) {
+            operations_count_follower_reads(world->nodes[node].operations, id, 10);
+        }
+        operations_count(world->nodes[follower].operations, id, HEAT_READ, 5);
+        record(1);
+    }
+    assert_int_equal((int)(ranges[0].cells[2].rate + 0.5F), 135);
+    assert_int_equal(usage(FIRST).rate, 100);
+    record(20);
+    assert_int_equal((int)(ranges[0].cells[4].rate + 0.5F), 100);
+}
+
 TEST(test_load_history_combines_neighbors) {
     start("aaa", 80);
     world->shards[FIRST + 10].rate = 100;

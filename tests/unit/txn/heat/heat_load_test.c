@@ -4,6 +4,7 @@
 #include "tests/lib/test.h"
 #include "txn/command/command.h"
 #include "txn/heat/heat.h"
+#include "txn/heat/heat_followers.h"
 
 #include <stddef.h>
 #include <stdint.h>
@@ -54,7 +55,8 @@ static struct slice key_of(uint64_t number, uint8_t key[KEY_SIZE]) {
 static void get(uint64_t number, enum command_consistency consistency) {
     const struct slice key = key_of(number, (uint8_t[KEY_SIZE]){0});
     struct codec_writer w = codec_rewrite(&payload);
-    command_read_encode(&w, &(struct command_read){{.consistency = consistency}, 1, &key});
+    const struct command_snapshot snapshot = {consistency, .at = {consistency == COMMAND_AT}};
+    command_read_encode(&w, &(struct command_read){snapshot, 1, &key});
     heat_note(heat, 0, SHARD, COMMAND_READ, buf_slice(&payload));
 }
 
@@ -205,6 +207,23 @@ static void add_up(void *ctx, struct shard_id shard, enum heat_class class, doub
     *(double *)ctx += requests;
 }
 
+static void add_follower_reads(void *ctx, struct shard_id shard, double requests) {
+    add_up(ctx, shard, HEAT_READ, requests);
+}
+
+static void in_transaction(uint64_t number) {
+    (void)number;
+    get(prng_below(&prng, KEYS), COMMAND_AT);
+}
+
+// Regression: only the first read of a transaction counted, so a keyspace of one shard never split.
+TEST(test_heat_reads_at_a_timestamp_are_load) {
+    expect(in_transaction, HEAT_SPLITS);
+    double requests = 0;
+    (void)heat_of_second(heat, 0, add_up, &requests);
+    assert_int_equal((uint64_t)(requests + 0.5), 10 * REQUESTS);
+}
+
 TEST(test_heat_renewals_and_follower_reads_are_no_load) {
     expect(leaderless, HEAT_UNDECIDED);
     expect(ascending, HEAT_SEQUENTIAL);
@@ -214,5 +233,7 @@ TEST(test_heat_renewals_and_follower_reads_are_no_load) {
     assert_int_equal(totals.requests, 20 * REQUESTS);
     assert_int_equal(totals.busy_ns, 5);
     assert_in_range((uint64_t)requests, 8 * REQUESTS, 12 * REQUESTS);
+    heat_follower_reads(heat, 0, add_follower_reads, &requests);
+    assert_int_equal((uint64_t)(requests + 0.5), totals.requests);
     assert_int_equal(heat_of_second(heat, HEAT_SECONDS, add_up, &requests).requests, 0);
 }
