@@ -5,11 +5,11 @@
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/text_trim.h"
 
 #include <grpc/grpc_security.h>
 #include <openssl/crypto.h>
 
-#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -93,16 +93,6 @@ static void lc_set_token(struct lc_credentials *self, struct slice token) {
     self->renewals++;
 }
 
-static struct slice lc_trimmed(struct slice text) {
-    while (text.size > 0 && isspace(text.data[text.size - 1])) {
-        text.size--;
-    }
-    while (text.size > 0 && isspace(text.data[0])) {
-        text = slice_make(text.data + 1, text.size - 1);
-    }
-    return text;
-}
-
 static enum status lc_read_token(struct lc_credentials *self, struct err *err) {
     self->token_read_ns = lc__now_ns();
     FILE *file = fopen(self->token_file, "re");
@@ -111,7 +101,7 @@ static enum status lc_read_token(struct lc_credentials *self, struct err *err) {
     }
     uint8_t *contents = mem_alloc(LC_TOKEN_SIZE_MAX + 1);
     const size_t size = fread(contents, 1, LC_TOKEN_SIZE_MAX + 1, file);
-    const struct slice token = lc_trimmed(slice_make(contents, size));
+    const struct slice token = text_trim(slice_make(contents, size));
     const bool is_valid =
         ferror(file) == 0 && size <= LC_TOKEN_SIZE_MAX && token.size > 0 && lc_is_token(token);
     if (is_valid) { lc_set_token(self, token); }

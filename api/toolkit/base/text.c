@@ -76,16 +76,6 @@ bool text_is_named(struct slice text, const char *name) {
     return text.size == strlen(name) && strncasecmp((const char *)text.data, name, text.size) == 0;
 }
 
-struct slice text_trim(struct slice s) {
-    while (s.size > 0 && isspace(s.data[0]) != 0) {
-        s = slice_make(s.data + 1, s.size - 1);
-    }
-    while (s.size > 0 && isspace(s.data[s.size - 1]) != 0) {
-        s.size--;
-    }
-    return s;
-}
-
 // --- Escapes
 
 static void escape_byte(struct buf *out, uint8_t byte) {

@@ -9,6 +9,7 @@
 
 #include "dataplane/base/bytes.h"
 #include "dataplane/base/err.h"
+#include "dataplane/base/text_trim.h"
 #include "dataplane/base/units.h"
 #include "dataplane/base/utf8.h"
 
@@ -45,8 +46,6 @@ bool text_has_letter_escape(const char *text);
 
 // Compares without regard to case.
 bool text_is_named(struct slice text, const char *name);
-// Returns the text without white space at its ends.
-struct slice text_trim(struct slice s);
 // A wide character takes two columns, and a combining one none.
 size_t text_columns(struct slice in);
 
