@@ -4,6 +4,7 @@
 // request is checked on the loop, where the catalog shows whether it would change anything.
 #include "api/access/access_internal.h"
 #include "api/rpc/admission.h"
+#include "controlplane/catalog/catalog_jobs.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/fair_pool.h"
@@ -270,20 +271,17 @@ static struct access_table *compile(const struct catalog *catalog) {
 // Most changes of the catalog are of shards, and leave the table as it is.
 void access_set_catalog(struct access *self, const struct catalog *catalog) {
     const uint32_t keyspace_count = catalog_keyspace_count(catalog);
-    uint64_t version = catalog_auth_version(catalog);
+    uint64_t version = catalog_auth_version(catalog) + catalog_jobs_version(catalog);
     for (uint32_t i = 0; i < keyspace_count; i++) {
         version += catalog_keyspace_at(catalog, i)->version;
     }
     // Only this thread writes the pointer.
     struct access_table *before = self->table;
-    const uint64_t jobs_digest = access__jobs_digest(catalog);
-    if (before != NULL && version == self->version && keyspace_count == self->keyspace_count &&
-        jobs_digest == self->jobs_digest) {
+    if (before != NULL && version == self->version && keyspace_count == self->keyspace_count) {
         return;
     }
     struct access_table *table = compile(catalog);
     self->version = version;
-    self->jobs_digest = jobs_digest;
     self->keyspace_count = keyspace_count;
     self->only_logs = access_table_only_logs(table);
     (void)pthread_mutex_lock(&self->mu);

@@ -41,7 +41,6 @@ struct access {
     _Atomic uint32_t checked[ACCESS_EXPIRY_SLOTS];  // see access_expiry.c
     // The loop's.
     uint64_t version;  // the sum of the versions that the table was compiled from
-    uint64_t jobs_digest;
     uint32_t keyspace_count;
     bool only_logs;
     uint64_t tick_ns;
@@ -117,9 +116,7 @@ const struct access_fault *access__record_call(const struct access_view *view,
 // Returns whether a stream must be reopened, so that it is recorded under a grant that is new.
 bool access__escapes_audit(const struct access_view *view);
 
-// access_jobs.c: returns a value that changes when a job is added, replaced, moved or deleted.
-uint64_t access__jobs_digest(const struct catalog *catalog);
-// Makes a table of the source, and of what the catalog's jobs need.
+// access_jobs.c: makes a table of the source, and of what the catalog's jobs need.
 struct access_table *access__table_with_jobs(struct access_source source,
                                              const struct catalog *catalog);
 // Returns whether the caller is a runner, and the jobs need this request.

@@ -7,7 +7,6 @@
 #include "controlplane/catalog/catalog_jobs.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/collection/collection_key.h"
@@ -84,15 +83,12 @@ static void add_job(struct needs *self, const struct catalog *catalog,
 }
 
 // After a swap, a backup or ledger completes its log from the keyspace that had the name before.
-// A job's ID is the catalog version that created it, so it never followed one deleted earlier.
 static bool is_predecessor(const struct catalog *catalog, const struct job *jobs,
                            const struct catalog_keyspace *keyspace) {
     if (!catalog_keyspace_is_deleted(keyspace)) { return false; }
     for (uint32_t i = 0; i < catalog_job_count(catalog); i++) {
-        const struct catalog_job *record = catalog_job_at(catalog, i);
-        const struct catalog_keyspace *source = catalog_job_keyspace(catalog, record);
-        if (reads_all_keys(&jobs[i]) && source != NULL && !catalog_keyspace_is_deleted(source) &&
-            strcmp(source->name, keyspace->name) == 0 && keyspace->deletion.version > record->id) {
+        if (reads_all_keys(&jobs[i]) &&
+            catalog_job_has_predecessor(catalog_job_at(catalog, i), keyspace)) {
             return true;
         }
     }
@@ -111,16 +107,6 @@ static void add_keyspaces(struct needs *self, const struct catalog *catalog,
             add(self, all, ACCESS_WRITE);
         }
     }
-}
-
-uint64_t access__jobs_digest(const struct catalog *catalog) {
-    uint64_t digest = 0;
-    for (uint32_t i = 0; i < catalog_job_count(catalog); i++) {
-        const struct catalog_job *job = catalog_job_at(catalog, i);
-        digest = hash64(slice_make(job->spec, job->spec_size), hash64_u64(digest + job->keyspace));
-        digest = hash64_u64(digest + job->id);
-    }
-    return digest;
 }
 
 struct access_table *access__table_with_jobs(struct access_source source,

@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // Like the grants, the jobs are one object with a version, which is stored and sent whole.
 #include "controlplane/catalog/catalog_internal.h"
+#include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
 #include <string.h>
 
-enum { IS_PAUSED = 0x01, IS_BOUND = 0x80 };
+enum { IS_PAUSED = 0x01, HAS_PREDECESSORS = 0x40, IS_BOUND = 0x80 };
 enum { SPEC_TAG_KIND = 0x08, SPEC_TAG_KEYSPACE = 0x12 };  // as protobuf encodes them
+
+uint64_t catalog_jobs_version(const struct catalog *self) {
+    return self->jobs.version;
+}
 
 uint32_t catalog_job_count(const struct catalog *self) {
     return self->jobs.count;
@@ -47,10 +52,40 @@ const struct catalog_keyspace *catalog_job_keyspace(const struct catalog *self,
                             : catalog_keyspace_by_name(self, catalog_job_keyspace_name(job));
 }
 
+bool catalog_job_has_predecessor(const struct catalog_job *job,
+                                 const struct catalog_keyspace *keyspace) {
+    for (uint32_t i = 0; i < job->predecessor_count; i++) {
+        if (job->predecessors[i] == keyspace->deletion.version) { return true; }
+    }
+    return false;
+}
+
+// A job needs a predecessor only to save its last changes, so the oldest can be forgotten.
+static void add_predecessor(struct catalog_job *job, const struct catalog_keyspace *keyspace) {
+    if (job->predecessor_count == CATALOG_JOB_PREDECESSORS_MAX) {
+        memmove(job->predecessors, job->predecessors + 1,
+                --job->predecessor_count * sizeof(*job->predecessors));
+    }
+    job->predecessors[job->predecessor_count++] = keyspace->deletion.version;
+}
+
+// `next` may be NULL.
+static void move_job(const struct catalog *self, struct catalog_job *job,
+                     const struct catalog_keyspace *next) {
+    const struct catalog_keyspace *old = catalog_keyspace_by_id(self, job->keyspace);
+    if (old != NULL && old == next) { return; }
+    if (old != NULL && next != NULL && catalog_keyspace_is_deleted(old) &&
+        strcmp(old->name, next->name) == 0) {
+        add_predecessor(job, old);
+    } else {
+        job->predecessor_count = 0;
+    }
+    job->keyspace = next != NULL ? next->id : 0;
+}
+
 static void bind_job(const struct catalog *self, struct catalog_job *job) {
-    const struct catalog_keyspace *named =
-        binds_jobs(self) ? catalog_keyspace_by_name(self, catalog_job_keyspace_name(job)) : NULL;
-    job->keyspace = named != NULL ? named->id : 0;
+    const struct slice name = catalog_job_keyspace_name(job);
+    move_job(self, job, binds_jobs(self) ? catalog_keyspace_by_name(self, name) : NULL);
 }
 
 void catalog__bind_jobs(struct catalog *self) {
@@ -73,7 +108,7 @@ void catalog__move_jobs(struct catalog *self, uint32_t replaced) {
         const struct catalog_keyspace *successor =
             catalog_keyspace_by_name(self, slice_from_string(old->name));
         if (successor == NULL) { continue; }
-        job->keyspace = successor->id;
+        move_job(self, job, successor);
         self->jobs.version = self->version;
     }
 }
@@ -83,11 +118,26 @@ void catalog__move_jobs(struct catalog *self, uint32_t replaced) {
 static void put_job(struct codec_writer *w, const struct catalog_job *job) {
     codec_put_varint(w, job->id);
     catalog__put_text(w, job->name, sizeof(job->name));
-    codec_put_u8(w, (uint8_t)((job->paused ? IS_PAUSED : 0) | (job->keyspace != 0 ? IS_BOUND : 0)));
+    codec_put_u8(w, (uint8_t)((job->paused ? IS_PAUSED : 0) | (job->keyspace != 0 ? IS_BOUND : 0) |
+                              (job->predecessor_count > 0 ? HAS_PREDECESSORS : 0)));
     if (job->keyspace != 0) { codec_put_u32(w, job->keyspace); }
+    if (job->predecessor_count > 0) { codec_put_varint(w, job->predecessor_count); }
+    for (uint32_t i = 0; i < job->predecessor_count; i++) {
+        codec_put_varint(w, job->predecessors[i]);
+    }
     codec_put_u64(w, job->created.v);
     catalog__put_text(w, job->by, sizeof(job->by));
     codec_put_slice(w, slice_make(job->spec, job->spec_size));
+}
+
+static void get_predecessors(struct codec_reader *r, struct catalog_job *out) {
+    const uint64_t count = codec_get_count(r, 1);
+    if (count == 0 || count > CATALOG_JOB_PREDECESSORS_MAX) { codec_fail(r); }
+    while (out->predecessor_count < count && r->status == STATUS_OK) {
+        const uint64_t version = codec_get_varint(r);
+        if (version == 0) { codec_fail(r); }  // it would match every keyspace that is not deleted
+        out->predecessors[out->predecessor_count++] = version;
+    }
 }
 
 static void get_job(struct codec_reader *r, struct catalog_job *out) {
@@ -96,6 +146,8 @@ static void get_job(struct codec_reader *r, struct catalog_job *out) {
     const uint8_t flags = codec_get_u8(r);
     out->paused = (flags & IS_PAUSED) != 0;
     out->keyspace = (flags & IS_BOUND) != 0 ? codec_get_u32(r) : 0;
+    out->predecessor_count = 0;
+    if ((flags & HAS_PREDECESSORS) != 0) { get_predecessors(r, out); }
     out->created.v = codec_get_u64(r);
     catalog__get_text(r, out->by, sizeof(out->by));
     const struct slice spec = codec_get_slice(r, sizeof(out->spec));
@@ -169,6 +221,7 @@ enum status catalog__apply_job(struct catalog *self, const struct catalog_job_ch
         jobs->items = mem_realloc(jobs->items, (jobs->count + 1) * sizeof(*jobs->items));
         jobs->items[jobs->count] = command->job;
         jobs->items[jobs->count].id = self->version;
+        jobs->items[jobs->count].keyspace = 0;
         bind_job(self, &jobs->items[jobs->count++]);
         return STATUS_OK;
     }

@@ -10,7 +10,11 @@
 
 #include "controlplane/catalog/catalog.h"
 
-enum { CATALOG_JOBS_MAX = 256, CATALOG_JOB_SPEC_SIZE_MAX = 2048 };
+enum {
+    CATALOG_JOBS_MAX = 256,
+    CATALOG_JOB_SPEC_SIZE_MAX = 2048,
+    CATALOG_JOB_PREDECESSORS_MAX = 16
+};
 
 struct catalog_job {
     uint64_t id;
@@ -19,11 +23,17 @@ struct catalog_job {
     struct hlc_ts created;
     char by[CATALOG_BY_SIZE];  // who last changed it
     uint32_t keyspace;         // that it is bound to; 0 = none. A command cannot set it
+    // The deleted keyspaces that it has left for one of the same name, oldest first. They are named
+    // by the versions of their deletions, because an undeleted keyspace may get other data.
+    uint32_t predecessor_count;
+    uint64_t predecessors[CATALOG_JOB_PREDECESSORS_MAX];
     uint32_t spec_size;
     uint8_t
         spec[CATALOG_JOB_SPEC_SIZE_MAX];  // a packed JobSpec; the catalog reads only its keyspace
 };
 
+// Returns the version of the last change to any job.
+uint64_t catalog_jobs_version(const struct catalog *self);
 // In the order of ids.
 uint32_t catalog_job_count(const struct catalog *self);
 const struct catalog_job *catalog_job_at(const struct catalog *self, uint32_t position);
@@ -34,6 +44,9 @@ struct slice catalog_job_keyspace_name(const struct catalog_job *job);
 // Returns the keyspace that the job reads, which may be deleted; NULL = all, or there is none.
 const struct catalog_keyspace *catalog_job_keyspace(const struct catalog *self,
                                                     const struct catalog_job *job);
+// Returns whether the job read this keyspace until its deletion, and then moved to its successor.
+bool catalog_job_has_predecessor(const struct catalog_job *job,
+                                 const struct catalog_keyspace *keyspace);
 
 // Stored by value: append only.
 enum catalog_job_step {

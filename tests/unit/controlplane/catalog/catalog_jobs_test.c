@@ -127,3 +127,36 @@ TEST(test_jobs_are_bound_at_the_upgrade_and_move_only_on_a_swap) {
     catalog_destroy(catalog);
     catalog_destroy(copy);
 }
+
+static bool has_predecessor(struct catalog *copy, const struct catalog *catalog,
+                            uint32_t keyspace) {
+    catch_up(copy, catalog);
+    return catalog_job_has_predecessor(catalog_job(copy, "a"),
+                                       catalog_keyspace_by_id(copy, keyspace));
+}
+
+TEST(test_jobs_remember_their_latest_predecessors_until_they_move_elsewhere) {
+    enum { COUNT = CATALOG_JOB_PREDECESSORS_MAX + 2 };
+    struct catalog *catalog = kit_cluster(3);
+    struct catalog *copy = catalog_create();
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_JOB_OPTIONS, 3).status, STATUS_OK);
+    uint32_t keyspaces[COUNT] = {create_keyspace(catalog, "k")};
+    assert_int_equal(change(catalog, CATALOG_JOB_CREATE, "a", 0), STATUS_OK);
+    const uint64_t id = catalog_job(catalog, "a")->id;
+    for (uint32_t i = 1; i < COUNT; i++) {
+        keyspaces[i] = create_keyspace(catalog, "n");
+        give_name(catalog, keyspaces[i], 'k', keyspaces[i - 1]);
+    }
+    assert_int_equal(change(catalog, CATALOG_JOB_REPLACE, "a", id), STATUS_OK);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        assert_int_equal(has_predecessor(copy, catalog, keyspaces[i]), i > 0 && i < COUNT - 1);
+    }
+
+    give_name(catalog, keyspaces[COUNT - 1], 'r', 0);
+    (void)create_keyspace(catalog, "k");
+    assert_true(has_predecessor(copy, catalog, keyspaces[1]));
+    assert_int_equal(change(catalog, CATALOG_JOB_REPLACE, "a", id), STATUS_OK);
+    assert_false(has_predecessor(copy, catalog, keyspaces[1]));
+    catalog_destroy(catalog);
+    catalog_destroy(copy);
+}
