@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-enum { DAY_S = 86400, LOOK_S = 60, SHORT_LIVED_S_MAX = 84 * 3600 };
+enum { DAY_S = 86400, LOOK_S = 60, RETRY_S = 2, SHORT_LIVED_S_MAX = 84 * 3600 };
 #define SECOND_NS INT64_C(1000000000)
 
 static int64_t now_s(void) {
@@ -108,7 +108,8 @@ void certificates_close(struct certificates *self) {
 bool certificates_set_dir(struct certificate_dir *self, const char *dir) {
     if (self->keeper == NULL || dir[0] == '\0') { return false; }
     struct err err = {0};
-    if (tls_keeper_set_dir(self->keeper, dir, now_s(), &err) != STATUS_OK) {
+    self->dir_status = tls_keeper_set_dir(self->keeper, dir, now_s(), &err);
+    if (self->dir_status != STATUS_OK) {
         LOG_WARN("tls.reload.refused", LOG_STR("reason", err.message),
                  LOG_STR("setting", self->setting));
         return false;
@@ -127,7 +128,29 @@ static void reload(struct certificate_dir *self, bool asked) {
     report(self);
 }
 
+// A check can fall between the copying of two files, and its finding should not last a minute.
+static void retry(struct certificate_dir *self) {
+    if (self->refusal.status != STATUS_OK &&
+        tls_keeper_reload(self->keeper, now_s(), NULL) == STATUS_OK) {
+        reload(self, false);
+    }
+}
+
+static enum status status_of(const struct certificate_dir *self) {
+    return self->dir_status != STATUS_OK ? self->dir_status : self->refusal.status;
+}
+
+enum status certificates_status(const struct certificates *self) {
+    const enum status st = status_of(&self->node);
+    return st != STATUS_OK ? st : status_of(&self->etcd);
+}
+
 void certificates_look(struct certificates *self, bool asked) {
+    if (!asked && loop_monotonic_ns() >= self->retry_due_ns) {
+        self->retry_due_ns = loop_monotonic_ns() + (uint64_t)(RETRY_S * SECOND_NS);
+        retry(&self->node);
+        retry(&self->etcd);
+    }
     if (self->node.keeper == NULL || (!asked && loop_monotonic_ns() < self->check_due_ns)) {
         return;
     }

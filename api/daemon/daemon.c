@@ -14,6 +14,7 @@
 #include "api/diagnostics/diagnostics.h"
 #include "api/homes/homes.h"
 #include "api/node/node_encryption.h"
+#include "api/node/node_monitor.h"
 #include "api/proto/services.descriptor.h"
 #include "api/rpc/setup.h"
 #include "api/sso/sso.h"
@@ -537,7 +538,13 @@ void daemon_reload_keys(const struct daemon *self, bool is_requested) {
 }
 
 void daemon_reload_sso(const struct daemon *self) {
-    if (self->sso != NULL) { sso_reload(self->sso); }
+    if (self->sso == NULL) { return; }
+    sso_reload(self->sso);
+    node_verdict_note_reload(self->node, NODE_FILES_SSO, sso_files_status(self->sso));
+}
+
+void daemon_note_certificates(const struct daemon *self, enum status st) {
+    node_verdict_note_reload(self->node, NODE_FILES_CERTIFICATES, st);
 }
 
 void daemon_reopen_audit(const struct daemon *self) {

@@ -51,5 +51,7 @@ void daemon_show_config(const struct daemon *self, const struct node_config *con
 void daemon_reload_keys(const struct daemon *self, bool is_requested);
 // The owner: rereads sso.file and the keys that it names.
 void daemon_reload_sso(const struct daemon *self);
+// Reports the result of reloading the certificates to the health checks.
+void daemon_note_certificates(const struct daemon *self, enum status st);
 // Any thread: opens audit.file anew, after it was rotated.
 void daemon_reopen_audit(const struct daemon *self);

@@ -22,7 +22,8 @@ struct certificate_dir {
     uint64_t reported_number;       // of the set
     enum tls_urgency node_urgency;  // at the latest check
     enum tls_urgency ca_urgency;
-    struct err refusal;  // of the latest check
+    struct err refusal;      // of the latest check
+    enum status dir_status;  // of the latest certificates_set_dir
 };
 
 struct certificates {
@@ -30,6 +31,7 @@ struct certificates {
     struct certificate_dir etcd;
     bool plain_peers;
     uint64_t check_due_ns;
+    uint64_t retry_due_ns;       // for files that were refused
     uint64_t handshakes_failed;  // when last logged
 };
 
@@ -39,8 +41,11 @@ void certificates_close(struct certificates *self);
 // Switches to another directory if its files are valid. Does not turn TLS on or off.
 // Returns whether the directory is now in use.
 bool certificates_set_dir(struct certificate_dir *self, const char *dir);
-// Checks the files once a minute, and at once when the operator has asked.
+// Checks the files once a minute, more often while they are refused, and at once when the operator
+// has asked.
 void certificates_look(struct certificates *self, bool asked);
+// Returns why the files or a new directory were last refused, or STATUS_OK.
+NODISCARD enum status certificates_status(const struct certificates *self);
 
 // --- Reporting and reloading settings ---
 // Invariants: a reload applies each changed setting or logs why not; a bad file changes nothing.

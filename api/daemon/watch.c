@@ -63,6 +63,7 @@ void watch_until_stopped(const struct daemon *daemon, const struct settings *set
         }
         if (number == SIGHUP) { settings_reload(settings, daemon, certificates); }
         certificates_look(certificates, false);
+        daemon_note_certificates(daemon, certificates_status(certificates));
         if (number == SIGHUP || round % WATCH_FILES_EVERY == 0) {
             look_at_files(&self);
             daemon_reload_keys(daemon, number == SIGHUP);

@@ -13,6 +13,7 @@
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_core.h"
 #include "controlplane/node/node_limits.h"
+#include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"
@@ -343,6 +344,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     enum status st = node_core_create(&config, &self->core, err);
     if (st != STATUS_OK) { return st; }
     node_corruption_set_rebuilding(self->core, self->repair.has_quarantine);
+    if (self->keyring != NULL) { node_core_set_encrypted(self->core); }
     LOG_INFO("node.core.started", LOG_U64("node", self->self.id.v), LOG_U64("boot", config.boot));
     node__tell_started(self);
     if (self->options.ready != NULL) { self->options.ready(self->options.ctx); }

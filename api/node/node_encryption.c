@@ -50,7 +50,7 @@ void node_encryption_reload(struct node *self, bool is_requested) {
         LOG_ERROR("encryption.reload_failed", LOG_STR("reason", err.message));
     }
     self->key_failure = st == STATUS_OK ? (struct err){0} : err;
-    self->key_status = st;
+    node_verdict_note_reload(self, NODE_FILES_MASTER_KEYS, st);
 }
 
 // The first start may have crashed between the identity and the keys. `data` comes after both.

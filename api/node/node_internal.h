@@ -225,9 +225,9 @@ struct node {
     struct node_options options;
     char data_dir[NODE_PATH_SIZE_MAX];
     struct identity *identity;
-    struct keyring *keyring;         // NULL = the node is not encrypted
-    struct err key_failure;          // of the last node_encryption_reload
-    _Atomic enum status key_status;  // the same, for other threads
+    struct keyring *keyring;                        // NULL = the node is not encrypted
+    struct err key_failure;                         // of the last node_encryption_reload
+    _Atomic enum status reloads[NODE_FILES_COUNT];  // see node_verdict_note_reload
     struct catalog_node self;
     struct join_cluster cluster;
     struct loop *loop;

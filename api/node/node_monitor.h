@@ -28,6 +28,8 @@ enum node_check {
     NODE_CHECK_CLUSTER_TIME,
     NODE_CHECK_CERTIFICATE,
     NODE_CHECK_MASTER_KEY,
+    NODE_CHECK_RELOAD,
+    NODE_CHECK_ENCRYPTION,
     NODE_CHECK_GRANTS,
     NODE_CHECK_LOCKS,
     NODE_CHECK_RESTORE,
@@ -42,7 +44,7 @@ enum node_check {
 enum node_severity { NODE_NOTICE, NODE_WARNING, NODE_CRITICAL, NODE_SEVERITY_COUNT };
 
 // Four for each node, one for each job, and a few for the rest.
-enum { NODE_FINDINGS_MAX = 4 * CATALOG_NODES_MAX + CATALOG_JOBS_MAX + 32 };
+enum { NODE_FINDINGS_MAX = 4 * CATALOG_NODES_MAX + CATALOG_JOBS_MAX + 40 };
 
 struct node_finding {
     const char *check;
@@ -71,6 +73,17 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
 // Returns "healthy", "degraded" or "unavailable".
 const char *node_verdict_name(const struct node_verdict *self);
 const char *node_check_name(enum node_check check);
+
+// The files that a running node rereads. If it refuses them, it keeps their last valid contents,
+// which a restart would lose.
+enum node_files {
+    NODE_FILES_MASTER_KEYS,
+    NODE_FILES_CERTIFICATES,
+    NODE_FILES_SSO,
+    NODE_FILES_COUNT
+};
+// Any thread. A failure is a finding until a later reload of the same files succeeds.
+void node_verdict_note_reload(struct node *node, enum node_files files, enum status st);
 
 // Returns whether every peer was heard since that time, or has timed out. Until then, a peer that
 // has just frozen looks alive.

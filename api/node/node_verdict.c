@@ -50,6 +50,8 @@ static const struct {
     [NODE_CHECK_CLUSTER_TIME] = {"cluster_time", "node skew"},
     [NODE_CHECK_CERTIFICATE] = {"certificate", "cert show ADDRESS"},
     [NODE_CHECK_MASTER_KEY] = {"master_key", "cluster status"},
+    [NODE_CHECK_RELOAD] = {"reload", "cluster status"},
+    [NODE_CHECK_ENCRYPTION] = {"encryption", "cluster status"},
     [NODE_CHECK_GRANTS] = {"grants", "node list"},
     [NODE_CHECK_LOCKS] = {"locks", "txn list"},
     [NODE_CHECK_RESTORE] = {"restore", "keyspace list"},
@@ -66,6 +68,10 @@ const char *node_check_name(enum node_check check) {
 const char *node_verdict_name(const struct node_verdict *self) {
     static const char *const names[NODE_SEVERITY_COUNT] = {"healthy", "degraded", "unavailable"};
     return names[self->worst];
+}
+
+void node_verdict_note_reload(struct node *node, enum node_files files, enum status st) {
+    node->reloads[files] = st;
 }
 
 // A connection that has closed shows a dead process sooner than its silence does.
@@ -566,7 +572,7 @@ static void check_certificate(struct node_verdict *self, const struct node *node
 }
 
 static void check_master_key(struct node_verdict *self, const struct node *node) {
-    const enum status st = node->key_status;
+    const enum status st = node->reloads[NODE_FILES_MASTER_KEYS];
     if (st == STATUS_OK) { return; }
     char id[NODE_KEY_ID_SIZE];
     (void)node_encryption_key_id(node, id);
@@ -581,6 +587,45 @@ static void check_master_key(struct node_verdict *self, const struct node *node)
                "its data key; keep master key %s, and see encryption.reload_failed in its log",
                node->self.id.v, id);
     }
+}
+
+static void check_reloads(struct node_verdict *self, const struct node *node) {
+    if (node->reloads[NODE_FILES_CERTIFICATES] != STATUS_OK) {
+        report(self, NODE_CHECK_RELOAD, NODE_WARNING,
+               "node %" PRIu32 " cannot load its certificate files, so it could not restart; see "
+               "tls.reload.refused in its log",
+               node->self.id.v);
+    }
+    if (node->reloads[NODE_FILES_SSO] != STATUS_OK) {
+        report(self, NODE_CHECK_RELOAD, NODE_WARNING,
+               "node %" PRIu32 " cannot load its sso.file or a provider's keys, so it misses "
+               "their changes; see sso.reload.refused in its log",
+               node->self.id.v);
+    }
+}
+
+// A node that is not heard counts as neither encrypted nor plain.
+static void check_encryption(struct node_verdict *self, struct node_core *core) {
+    const struct catalog *catalog = node_core_catalog(core);
+    bool is_any_encrypted = false;
+    uint32_t plain_count = 0;
+    struct node_id first = {0};
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct catalog_node *node = catalog_node_at(catalog, i);
+        const struct operations_health health = node_core_health_of(core, node->id);
+        if (node->state == CATALOG_NODE_DECOMMISSIONED || health.boot == 0) { continue; }
+        is_any_encrypted |= health.is_encrypted != 0;
+        if (health.is_encrypted == 0 && plain_count++ == 0) { first = node->id; }
+    }
+    if (!is_any_encrypted || plain_count == 0) { return; }
+    char others[TEXT_SIZE] = "";
+    if (plain_count > 1) {
+        (void)snprintf(others, sizeof(others), " and %" PRIu32 " more", plain_count - 1);
+    }
+    report(self, NODE_CHECK_ENCRYPTION, NODE_WARNING,
+           "only some nodes are encrypted at rest; replace node %" PRIu32
+           "%s, as in docs/how-to/encryption.md",
+           first.v, others);
 }
 
 static void check_grants(struct node_verdict *self, const struct node *node) {
@@ -630,5 +675,7 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
     check_time(self, node);
     check_certificate(self, node);
     check_master_key(self, node);
+    check_reloads(self, node);
+    if (!self->local) { check_encryption(self, node->core); }
     check_grants(self, node);
 }

@@ -55,6 +55,8 @@ NODISCARD enum status sso_create(const char *path, struct sso **out, struct err 
 void sso_destroy(struct sso *self);
 // Rereads all files. An invalid one is logged, and its last valid contents stay in use.
 void sso_reload(struct sso *self);
+// The owner. Returns why a file was refused when it was last read, or STATUS_OK if none was.
+NODISCARD enum status sso_files_status(const struct sso *self);
 
 // Verifies a token, or finds it in the cache. Sets a new reference after SSO_OK. The token's
 // validity period is left to sso_check.

@@ -174,6 +174,14 @@ void sso_reload(struct sso *self) {
     refresh(self, list);
 }
 
+enum status sso_files_status(const struct sso *self) {
+    enum status st = self->file.problem.status;
+    for (uint32_t i = 0; i < self->providers->count && st == STATUS_OK; i++) {
+        st = self->key_files[i].problem.status;
+    }
+    return st;
+}
+
 enum status sso_create(const char *path, struct sso **out, struct err *err) {
     struct sso *self = mem_alloc(sizeof(*self));
     const int error = pthread_mutex_init(&self->mu, NULL);

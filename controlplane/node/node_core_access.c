@@ -273,6 +273,10 @@ void node_core_set_free_percent(struct node_core *self, uint32_t percent) {
     node_heartbeats_set_free_percent(self->heartbeats, percent);
 }
 
+void node_core_set_encrypted(struct node_core *self) {
+    node_heartbeats_set_encrypted(self->heartbeats);
+}
+
 uint64_t node_core_left_ms(const struct node_core *self, const struct catalog_keyspace *keyspace) {
     return operations_left_ms(self->operations, keyspace);
 }

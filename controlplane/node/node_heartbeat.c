@@ -31,6 +31,7 @@ struct node_heartbeats {
     uint64_t due_ns;
     struct operations_health reported;
     uint32_t free_percent;
+    bool is_encrypted;
     uint32_t size_cursor;  // position in the catalog of the next shard whose size is reported
     uint64_t woken_ns;
     struct node_stall {
@@ -95,6 +96,10 @@ void node_heartbeats_set_free_percent(struct node_heartbeats *self, uint32_t per
     self->free_percent = percent < PERCENT_MAX ? percent : PERCENT_MAX;
 }
 
+void node_heartbeats_set_encrypted(struct node_heartbeats *self) {
+    self->is_encrypted = true;
+}
+
 // One stall counts a second at most: a process that was stopped once is not unhealthy.
 void node_heartbeats_note_wake(struct node_heartbeats *self, uint64_t now_ns) {
     if (!self->is_running) { return; }
@@ -130,7 +135,8 @@ static struct operations_health own_health(const struct node_heartbeats *self, u
     struct operations_health health = {.boot = self->config.boot,
                                        .free_percent = full ? 0 : self->free_percent,
                                        .fault = fault_of(self, now_ns),
-                                       .replicas = replica_table_count(self->lane->table)};
+                                       .replicas = replica_table_count(self->lane->table),
+                                       .is_encrypted = self->is_encrypted};
     health.replicas += node_last_copy_remnant_count(self->config.core);
     if (full && health.fault != OPERATIONS_FAULT_CLOCK) {
         const bool is_low = replica_table_is_ballast_low(self->lane->table);

@@ -56,3 +56,4 @@ struct operations_health node_heartbeats_health_of(const struct node_heartbeats 
 const char *node_heartbeats_clock_fault(const struct node_heartbeats *self, struct node_id node);
 bool node_heartbeats_are_complete(const struct node_heartbeats *self);
 void node_heartbeats_set_free_percent(struct node_heartbeats *self, uint32_t percent);
+void node_heartbeats_set_encrypted(struct node_heartbeats *self);

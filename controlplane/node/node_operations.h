@@ -21,6 +21,8 @@ bool node_core_has_heartbeats(const struct node_core *self);
 const char *node_core_clock_fault(struct node_core *self, struct node_id node);
 // Sets the free share of the fuller disk; the default is 100.
 void node_core_set_free_percent(struct node_core *self, uint32_t percent);
+// Tells the peers that this node encrypts its files. Call it before the first turn.
+void node_core_set_encrypted(struct node_core *self);
 // Returns how long a deleted keyspace is kept from now on, as of the latest round.
 uint64_t node_core_left_ms(const struct node_core *self, const struct catalog_keyspace *keyspace);
 

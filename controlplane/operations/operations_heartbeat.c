@@ -7,6 +7,9 @@
 #include <string.h>
 
 enum { PERCENT_MAX = 100, HUNDREDTHS = 100 };
+// An encrypted node exists only from CLUSTER_VERSION_ENCRYPTION on, so no older node sees this bit.
+enum { IS_ENCRYPTED = 0x40 };
+_Static_assert((int)OPERATIONS_FAULT_COUNT <= (int)IS_ENCRYPTED, "they share a number");
 
 static void encode_load(struct codec_writer *w, const struct operations_heartbeat *self) {
     codec_put_varint(w, self->load.busy);
@@ -57,7 +60,7 @@ static void encode_follower_reads(struct codec_writer *w, const struct operation
 void operations_heartbeat_encode(struct codec_writer *w, const struct operations_heartbeat *self) {
     codec_put_varint(w, self->health.boot);
     codec_put_varint(w, self->health.free_percent);
-    codec_put_varint(w, self->health.fault);
+    codec_put_varint(w, self->health.fault | (self->health.is_encrypted != 0 ? IS_ENCRYPTED : 0));
     codec_put_varint(w, self->health.leads);
     codec_put_varint(w, self->health.movable);
     codec_put_varint(w, self->health.replicas);
@@ -89,6 +92,14 @@ static uint32_t get_up_to(struct codec_reader *r, uint32_t max) {
     if (value <= max) { return (uint32_t)value; }
     codec_fail(r);
     return 0;
+}
+
+static void decode_fault(struct codec_reader *r, struct operations_health *out) {
+    const uint64_t both = codec_get_varint(r);
+    const uint64_t fault = both & ~(uint64_t)IS_ENCRYPTED;
+    if (fault >= OPERATIONS_FAULT_COUNT) { codec_fail(r); }
+    out->fault = r->status == STATUS_OK ? (enum operations_fault)fault : OPERATIONS_HEALTHY;
+    out->is_encrypted = (both & IS_ENCRYPTED) != 0;
 }
 
 static void decode_load(struct codec_reader *r, struct operations_heartbeat *out) {
@@ -145,7 +156,7 @@ enum status operations_heartbeat_decode(struct slice body, struct operations_hea
     codec_reader_init(&r, body);
     out->health.boot = get_up_to(&r, UINT32_MAX);
     out->health.free_percent = get_up_to(&r, PERCENT_MAX);
-    out->health.fault = (enum operations_fault)get_up_to(&r, OPERATIONS_FAULT_COUNT - 1);
+    decode_fault(&r, &out->health);
     out->health.leads = get_up_to(&r, INT32_MAX);
     out->health.movable = get_up_to(&r, INT32_MAX);
     out->health.replicas = get_up_to(&r, INT32_MAX);

@@ -22,9 +22,10 @@ struct operations_health {
     uint32_t boot;
     uint32_t free_percent;  // of the fuller of its disks
     enum operations_fault fault;
-    uint32_t leads;     // shards of keyspaces
-    uint32_t movable;   // groups that it leads and that have another voter, the catalog's too
-    uint32_t replicas;  // that are open there, and its remnants
+    uint32_t leads;         // shards of keyspaces
+    uint32_t movable;       // groups that it leads and that have another voter, the catalog's too
+    uint32_t replicas;      // that are open there, and its remnants
+    uint32_t is_encrypted;  // 0 or 1; a bool would add padding, and memcmp compares the struct
 };
 
 // A node below its disk reserve reports that it is unhealthy and has no space.

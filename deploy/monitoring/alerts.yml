@@ -119,8 +119,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot use its encryption key file, and may be unable to restart"
           runbook: docs/OPERATIONS.md#masterkeyunusable
+      - alert: ReloadRefused
+        expr: lightcone_health_problems{check="reload"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot load its certificates or single sign-on files"
+          runbook: docs/OPERATIONS.md#reloadrefused
       - alert: NodeNotEncrypted
-        expr: lightcone_encryption_enabled == 0 and on (job) lightcone_encryption_enabled == 1
+        expr: lightcone_encryption_enabled == 0 and ignoring (check) lightcone_health_problems{check="encryption"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:

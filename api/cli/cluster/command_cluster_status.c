@@ -247,21 +247,6 @@ static const char *fault_of(const Lightcone__V1__ClusterStatusResponse *status,
     return incomplete_count > 0 ? "not every shard is fully replicated" : NULL;
 }
 
-// A node does not know whether its peers are encrypted, so only their answers together show this.
-static void check_encryption(json_t *object) {
-    const json_t *list = json_object_get(object, "encryption");
-    size_t plain_count = 0;
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        plain_count += json_is_false(json_object_get(json_array_get(list, i), "encrypted"));
-    }
-    if (plain_count == 0 || plain_count == json_array_size(list)) { return; }
-    findings_add(json_object_get(object, "findings"),
-                 (struct finding){"encryption", "warning",
-                                  "only some nodes are encrypted at rest; replace the others, as "
-                                  "in docs/how-to/encryption.md",
-                                  "cluster status", 0});
-}
-
 // Returns the worst fault, or NULL. A node without a cluster has no findings, so its figures
 // count too.
 static const char *add_verdict(const Lightcone__V1__ClusterStatusResponse *status, json_t *object) {
@@ -277,7 +262,6 @@ static const char *add_verdict(const Lightcone__V1__ClusterStatusResponse *statu
                      (struct finding){"lag", "warning", "a replica is waiting for a snapshot",
                                       "shard list --worst", 0});
     }
-    check_encryption(object);
     cli_json_string(object, "health", findings_verdict(findings));
     return findings_fault(findings);
 }
@@ -353,7 +337,7 @@ static bool is_tolerable_shortage(const struct check *self, uint32_t node_count,
 
 // The exceptions do not affect whether a quorum survives a restart, and a restart may be their fix.
 static bool blocks_restart(const Lightcone__V1__HealthFinding *finding) {
-    static const char *const harmless[] = {"capacity", "cluster_time", "jobs",
+    static const char *const harmless[] = {"capacity", "cluster_time", "encryption", "jobs",
                                            "locks",    "placement",    "restore"};
     for (size_t i = 0; i < sizeof(harmless) / sizeof(harmless[0]); i++) {
         if (strcmp(finding->check, harmless[i]) == 0) { return false; }

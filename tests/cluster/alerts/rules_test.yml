@@ -164,11 +164,22 @@ tests:
     promql_expr_test:
       - {expr: &MasterKeyUnusable 'count by (instance) (ALERTS{alertname="MasterKeyUnusable",alertstate="firing"})', eval_time: 30s, exp_samples: []}
       - {expr: *MasterKeyUnusable, eval_time: 1m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
+  - name: ReloadRefused
+    interval: 1m
+    input_series:
+      - {series: 'lightcone_health_problems{instance="a",check="reload"}', values: '1x9'}
+      - {series: 'lightcone_health_problems{instance="b",check="reload"}', values: '0x9'}
+      - {series: 'lightcone_health_problems{instance="b",check="disk"}', values: '1x9'}
+    promql_expr_test:
+      - {expr: &ReloadRefused 'count by (instance) (ALERTS{alertname="ReloadRefused",alertstate="firing"})', eval_time: 4m, exp_samples: []}
+      - {expr: *ReloadRefused, eval_time: 5m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
   - name: NodeNotEncrypted  # b is encrypted from minute 10, and a from minute 20
     interval: 1m
     input_series:
       - {series: 'lightcone_encryption_enabled{job="lightcone",instance="a"}', values: '0x19 1x9'}
       - {series: 'lightcone_encryption_enabled{job="lightcone",instance="b"}', values: '0x9 1x19'}
+      - {series: 'lightcone_health_problems{job="lightcone",instance="a",check="encryption"}', values: '0x9 1x9 0x9'}
+      - {series: 'lightcone_health_problems{job="lightcone",instance="b",check="encryption"}', values: '0x9 1x9 0x9'}
     promql_expr_test:
       - {expr: &NodeNotEncrypted 'count by (instance) (ALERTS{alertname="NodeNotEncrypted",alertstate="firing"})', eval_time: 14m, exp_samples: []}
       - {expr: *NodeNotEncrypted, eval_time: 15m, exp_samples: [{labels: '{instance="a"}', value: 1}]}

@@ -189,6 +189,14 @@ class FilesTest(SsoCase):
         self.change("sso.keys.none", lambda: replace_file(self.folder / "idp.json", json.dumps({"keys": [{**old.jwk(), "use": "enc"}]})))
         self.assertIn("signing key was removed", self.refusal(list, watches[1]))
 
+    def test_a_refused_file_is_a_health_finding_until_it_is_fixed(self) -> None:
+        for file in self.folder / "idp.json", self.folder / "providers.yaml":
+            valid = file.read_text()
+            replace_file(file, "<html>Bad gateway")
+            wait(lambda: re.search(r"degraded\n(?s:.*)warning +node 1 cannot load its sso.file", self.as_root("cluster", "status")), 10, "a finding")
+            replace_file(file, valid)
+            wait(lambda: re.search("health +healthy", self.as_root("cluster", "status")), 10, "health")
+
 
 class CommandsTest(SsoCase):
     def test_a_watch_resumes_with_the_renewed_token(self) -> None:

@@ -296,6 +296,9 @@ class PortsTest(unittest.TestCase):
             reload(self.node, "tls.reload.refused")
             self.assertIn(reason, line(self.node, "tls.reload.refused")["reason"])
             self.assertEqual(served(self.node.rpc), first)
+        wait(lambda: series(self.node)['health_problems{check="reload"}'] == 1, 10, "a finding")
+        install(self.pki.node("n1"), tls_dir(self.node))
+        wait(lambda: series(self.node)['health_problems{check="reload"}'] == 0, 20, "a retry without a signal")
         for days, level in ((20, "warn"), (3, "error")):
             folder = self.pki.node("n1", days=(-1, days))
             install(folder, tls_dir(self.node))
