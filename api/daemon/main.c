@@ -314,6 +314,7 @@ static enum status claim_share(struct host_share *share, const struct node_confi
 
 static int run(const struct arguments *arguments, struct node_config *config, bool temporary) {
     watch_block_signals();
+    if (config->encryption_key_file[0] != '\0') { process_disable_core_dumps(); }
     struct retained_log *retained_log = open_retained_log(config);
     if (!arguments->dev) {
         warn_if_given(arguments->data, "--data", "data_dir");

@@ -110,6 +110,16 @@ struct process_usage process_usage(void) {
                                   resident_size(), open_files(), limit.rlim_cur};
 }
 
+// The kernel ignores the limit if it pipes dumps to a program, so the filter also excludes every
+// mapping. PR_SET_DUMPABLE would deny the node's own user its files in /proc.
+void process_disable_core_dumps(void) {
+    (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+    const int fd = open("/proc/self/coredump_filter", O_WRONLY | O_CLOEXEC);
+    if (fd < 0) { return; }
+    (void)!write(fd, "0", 1);
+    (void)close(fd);
+}
+
 void process_ignore_write_signals(void) {
     (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGXFSZ, SIG_IGN);

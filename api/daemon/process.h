@@ -32,6 +32,9 @@ struct process_usage {
 };
 struct process_usage process_usage(void);
 
+// Keeps the process's memory out of core dumps.
+void process_disable_core_dumps(void);
+
 // Signals that would end the process for what is an error of a write become one: a reader that went
 // away, a file that grows beyond its limit.
 void process_ignore_write_signals(void);

@@ -104,6 +104,11 @@ class QuickTest(EncryptionCase):
             self.assert_rows(node, rows)
         self.assert_no_leak(*encrypted)
         self.assert_status(plain, r"health +degraded\n(?s:.*)warning +only some nodes are encrypted")
+        for node in cluster.nodes:
+            findings = node.admin.ClusterStatus(pb.ClusterStatusRequest(health="HEALTH_SCOPE_CLUSTER"), timeout=10).findings
+            self.assertRegex("".join(it.text for it in findings if it.check == "encryption"), "replace node 1, ")
+            dumped = int(pathlib.Path(f"/proc/{node.process.pid}/coredump_filter").read_text(), 16)
+            self.assertEqual(dumped != 0, node is plain)
         self.assert_status(plain, rf"encrypted +2 of 3: not node 1; node 2, 3 \(key {key_id(MASTER)}\)\n")
         node = encrypted[0]
         self.assertIn(b"event=encryption.enabled", node.admin.NodeLog(pb.NodeLogRequest(), timeout=10).lines)
