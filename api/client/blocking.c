@@ -390,6 +390,22 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
     }
 }
 
+// The map lists no nodes for a user without grants, so a node that seems unknown may be hidden.
+static enum status lc_explain_unknown_node(struct lc_client *self, const struct lc_admin_call *call,
+                                           struct err *err) {
+    struct lc_node *nodes[LC_NODES_MAX];
+    if (call->node == 0 || lc_admin_nodes(self, call, nodes) > 0) { return STATUS_NOT_FOUND; }
+    const Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
+    const struct lc_admin_call list = {"NodeList", .request = &request.base,
+                                       .timeout_ms = call->timeout_ms};
+    ProtobufCMessage *response = NULL;
+    struct err refusal = {0};
+    const enum status st = lc__call_packed(self, &list, SLICE_EMPTY, &response, &refusal);
+    if (st == STATUS_OK) { protobuf_c_message_free_unpacked(response, NULL); }
+    return st == STATUS_PERMISSION_DENIED ? err_set(err, st, "%s", refusal.message)
+                                          : STATUS_NOT_FOUND;
+}
+
 enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
                      ProtobufCMessage **out_response, struct err *err) {
     uint8_t *memory = NULL;
@@ -398,7 +414,7 @@ enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
     routed.keyspace = lc_keyspace_of(call);
     const enum status st = lc__call_packed(self, &routed, request, out_response, err);
     mem_free(memory);
-    return st;
+    return st == STATUS_NOT_FOUND ? lc_explain_unknown_node(self, call, err) : st;
 }
 
 enum status lc_outbox_show(struct lc_client *self, const Lightcone__V1__OutboxShowRequest *request,
