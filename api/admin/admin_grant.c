@@ -107,7 +107,11 @@ static enum status take_prefix(const Lightcone__V1__GrantAddRequest *request,
     }
     if (is_consumer && request->prefix.len > 0) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "prefix: a consumer receives its topic's messages for all keys");
+                       "prefix: does not apply to the consumer role, which receives its topic's "
+                       "messages for all keys");
+    }
+    if (is_consumer && request->topic[0] == '\0') {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "topic: required for the consumer role");
     }
     const struct slice prefix = is_consumer ? slice_from_string(request->topic)
                                             : slice_make(request->prefix.data, request->prefix.len);

@@ -29,36 +29,40 @@ static enum cli_exit take_role(struct cli *cli, Lightcone__V1__GrantAddRequest *
             "ROLE: \"%.40s\" is not one of reader, writer, consumer, runner, operator or admin",
             role);
     }
-    const bool is_consumer = request->role == ROLE(CONSUMER);
-    const bool needs_keyspace = request->role <= ROLE(WRITER) || is_consumer;
-    const bool has_keyspace = cli->args.operand_count > 2;
-    const bool has_prefix = args_has(&cli->args, "prefix");
-    if (needs_keyspace && !has_keyspace) {
-        return cli_usage(cli, "the %s role requires a KEYSPACE, or '*' for all keyspaces", role);
-    }
-    if (!needs_keyspace && (has_keyspace || has_prefix)) {
-        return cli_usage(
-            cli, "the %s role applies to the whole cluster: omit KEYSPACE and --prefix", role);
-    }
-    if (is_consumer && (has_prefix || !args_has(&cli->args, "topic"))) {
-        return cli_usage(cli, "the consumer role requires --topic, and takes no --prefix");
-    }
-    if (!is_consumer && args_has(&cli->args, "topic")) {
-        return cli_usage(cli, "--topic applies only to the consumer role");
-    }
-    if (has_keyspace) { request->keyspace = cli->args.operands[2]; }
-    if (is_consumer) { request->topic = (char *)args_text(&cli->args, "topic"); }
     return CLI_OK;
 }
 
-// A node of release 0.5 would add the grant without auditing.
-static enum cli_exit check_audit(struct cli *cli) {
+// The node takes an empty field for an absent one, so a variable that a script has not set would
+// widen the grant.
+static enum cli_exit check_not_empty(struct cli *cli, const char *name, const char *text) {
+    if (text == NULL || text[0] != '\0') { return CLI_OK; }
+    return cli_usage(cli, "%s is empty: give it a value, or omit it", name);
+}
+
+// The node decides which of these the role takes.
+static enum cli_exit take_scope(struct cli *cli, Lightcone__V1__GrantAddRequest *request) {
+    char *keyspace = cli->args.operand_count > 2 ? cli->args.operands[2] : NULL;
+    const char *topic = args_text(&cli->args, "topic");
+    if (check_not_empty(cli, "KEYSPACE", keyspace) != CLI_OK ||
+        check_not_empty(cli, "--topic", topic) != CLI_OK ||
+        check_not_empty(cli, "--prefix", args_text(&cli->args, "prefix")) != CLI_OK) {
+        return CLI_USAGE;
+    }
+    if (keyspace != NULL) { request->keyspace = keyspace; }
+    if (topic != NULL) { request->topic = (char *)topic; }
+    return CLI_OK;
+}
+
+// A node of release 0.5 would ignore these options, and add the grant without them.
+static enum cli_exit check_version(struct cli *cli, const Lightcone__V1__GrantAddRequest *request) {
+    if (!request->audit && request->topic[0] == '\0') { return CLI_OK; }
     const Lightcone__V1__ClusterStatusResponse *status =
         ASK(cli, ClusterStatus, NULL, NULL, .direct = true);
     if (status == NULL) { return cli->failure; }
     if (status->cluster_version >= CLUSTER_VERSION_GRANT_OPTIONS) { return CLI_OK; }
     return cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
-                         "auditing a grant requires cluster version 14",
+                         request->audit ? "auditing a grant requires cluster version 14"
+                                        : "a grant on a topic requires cluster version 14",
                          "lightcone cluster upgrade");
 }
 
@@ -88,14 +92,11 @@ static enum cli_exit run_add(struct cli *cli) {
     request.by = by;
     request.audit = args_flag(&cli->args, "audit");
     enum cli_exit exit = take_role(cli, &request);
-    if (exit == CLI_OK && request.audit) { exit = check_audit(cli); }
+    if (exit == CLI_OK) { exit = take_scope(cli, &request); }
+    if (exit == CLI_OK) { exit = check_version(cli, &request); }
     if (exit != CLI_OK) { return exit; }
     const char *text = args_text(&cli->args, "prefix");
     if (text == NULL) { return send_add(cli, &request); }
-    // A variable that a script has not set must not grant the whole keyspace.
-    if (text[0] == '\0') {
-        return cli_usage(cli, "--prefix is empty: omit it to grant access to all keys");
-    }
     if (range_check_match(cli, text) != CLI_OK) { return CLI_USAGE; }
     struct buf prefix;
     buf_init(&prefix, TEXT_BUF_MAX);

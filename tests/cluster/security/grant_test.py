@@ -53,8 +53,8 @@ class OneNodeTest(unittest.TestCase):
 
     def test_wrong_lines_name_the_cause(self):
         self.command("grant add other admin")
-        for line, code, text in (("grant add app boss", 2, "not one of reader, writer"), ("grant add app reader", 2, "requires a KEYSPACE"),
-                                 ("grant add app admin orders", 2, "whole cluster"), ("grant add app operator --prefix a", 2, "whole cluster"),
+        for line, code, text in (("grant add app boss", 2, "not one of reader, writer"), ("grant add app reader", 1, "keyspace: required"),
+                                 ("grant add app admin orders", 1, "whole cluster"), ("grant add app operator --prefix a", 1, "whole cluster"),
                                  ("grant add app reader orders --prefix=", 2, "--prefix is empty"),
                                  ("grant add app reader orders --prefix " + "p" * 257, 1, "at most 256"),
                                  ("grant add app reader none", 1, 'no such keyspace "none"'), ("grant add a/b admin", 1, "letters, digits"),
