@@ -184,12 +184,12 @@ bool admin__sees_catalog(struct admin_call *call) {
     return sees;
 }
 
-bool admin__consumes(struct admin_call *call, struct access_span topic) {
+bool admin__covers(struct admin_call *call, struct access_span span, enum access_use use) {
     struct access_view view;
     access_view_open(&view, call->call);
-    const bool consumes = access_rights_cover(view.rights, &topic, ACCESS_CONSUME);
+    const bool covers = access_rights_cover(view.rights, &span, use);
     access_view_close(&view);
-    return consumes;
+    return covers;
 }
 
 bool admin__shows(struct admin_call *call, uint32_t keyspace) {

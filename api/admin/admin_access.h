@@ -49,6 +49,6 @@ bool admin__permit(struct admin_call *call, struct access_span span, enum access
 bool admin__is_operator(struct admin_call *call);
 bool admin__oversees(struct admin_call *call);
 bool admin__sees_catalog(struct admin_call *call);
-// Returns whether the caller may consume the topic. It records and logs nothing.
-bool admin__consumes(struct admin_call *call, struct access_span topic);
+// Returns whether the caller's grants cover the span. It records and logs nothing.
+bool admin__covers(struct admin_call *call, struct access_span span, enum access_use use);
 bool admin__shows(struct admin_call *call, uint32_t keyspace);

@@ -116,7 +116,9 @@ static bool take_range(struct admin_call *call, uint32_t keyspace, struct show *
     }
     const struct access_span topic =
         access_span_of_topic(keyspace, slice_from_string(request->topic));
-    if (admin__consumes(call, topic)) { return admin__permit(call, topic, ACCESS_CONSUME); }
+    if (admin__covers(call, topic, ACCESS_CONSUME)) {
+        return admin__permit(call, topic, ACCESS_CONSUME);
+    }
     // Judges the range that is read, which begins where `resume` says.
     return admin__permit(call, access_span_of_range(self->next.from.key, self->next.end),
                          ACCESS_READ);

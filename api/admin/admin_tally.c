@@ -7,6 +7,7 @@
 enum { PAGE_RECORDS = 4096 };
 
 struct tally {
+    bool is_limited;  // to the topics that the caller consumes
     struct command_outbox next;
     uint8_t key[SHARD_KEY_SIZE_MAX];
     uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
@@ -35,7 +36,29 @@ static Lightcone__V1__TopicTally *convert(struct admin_call *call, const char *n
     return to;
 }
 
-static void reply(struct admin_call *call, struct command_tally *tallies) {
+static bool consumes(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                     const char *topic) {
+    return admin__covers(call, access_span_of_topic(keyspace->id, slice_from_string(topic)),
+                         ACCESS_CONSUME);
+}
+
+// An empty `topic` stands for any of the keyspace's topics.
+static bool only_consumes(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                          const char *topic) {
+    if (admin__is_operator(call) ||
+        admin__covers(call, (struct access_span){.keyspace = keyspace->id}, ACCESS_READ)) {
+        return false;
+    }
+    if (topic[0] != '\0') { return consumes(call, keyspace, topic); }
+    for (uint32_t i = 0; i < keyspace->topic_count; i++) {
+        if (catalog_topic_at(keyspace, i) != 0 && consumes(call, keyspace, keyspace->topics[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void reply(struct admin_call *call, struct tally *self) {
     const struct catalog_keyspace *keyspace = admin__keyspace_of(call, "", call->keyspace_id);
     if (keyspace == NULL) { return; }
     Lightcone__V1__TopicTally *topics[COMMAND_TOPICS_MAX];
@@ -43,8 +66,9 @@ static void reply(struct admin_call *call, struct command_tally *tallies) {
     for (uint32_t i = 0; i < keyspace->topic_count; i++) {
         const uint32_t id = catalog_topic_at(keyspace, i);
         if (id == 0 || (call->topic_id != 0 && id != call->topic_id)) { continue; }
+        if (self->is_limited && !consumes(call, keyspace, keyspace->topics[i])) { continue; }
         topics[response.n_topics++] =
-            convert(call, keyspace->topics[i], keyspace->settings[i].paused, &tallies[i]);
+            convert(call, keyspace->topics[i], keyspace->settings[i].paused, &self->topics[i]);
     }
     if (call->topic_id != 0 && response.n_topics == 0) {
         admin__fail(call, STATUS_NOT_FOUND, "topic", "the topic was deleted");
@@ -64,7 +88,7 @@ static void told(struct router_call *router, const struct router_result *result)
     if (command_tally_add(result->payload, self->topics, &self->next) != STATUS_OK) {
         admin__fail(call, STATUS_CORRUPT, NULL, "cannot decode the leader's response");
     } else if (key->size == 0) {
-        reply(call, self->topics);
+        reply(call, self);
     } else {
         key->data = memcpy(self->key, key->data, key->size);
         admin__go_on(call, ask);
@@ -88,10 +112,8 @@ void admin__outbox_tally(struct admin_call *call) {
         admin__keyspace_granted(call, request->keyspace, request->keyspace_id);
     if (keyspace == NULL) { return; }
     const struct access_span all = {.keyspace = keyspace->id};
-    const struct access_span topic =
-        access_span_of_topic(keyspace->id, slice_from_string(request->topic));
-    if (!admin__is_operator(call) && !admin__consumes(call, topic) &&
-        !admin__permit(call, all, ACCESS_READ)) {
+    const bool is_limited = only_consumes(call, keyspace, request->topic);
+    if (!is_limited && !admin__is_operator(call) && !admin__permit(call, all, ACCESS_READ)) {
         return;
     }
     call->keyspace_id = keyspace->id;
@@ -100,6 +122,7 @@ void admin__outbox_tally(struct admin_call *call) {
         if (call->topic_id == 0) { return; }
     }
     struct tally *self = call->progress = admin__alloc(call, sizeof(*self));
+    self->is_limited = is_limited && call->topic_id == 0;
     shard_keyspace_prefix(call->keyspace_id, self->key);
     self->next.from.key = slice_make(self->key, SHARD_KEYSPACE_PREFIX_SIZE);
     self->next.end = command_keyspace_end(self->next.from.key, self->end);

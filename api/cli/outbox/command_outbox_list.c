@@ -17,10 +17,10 @@ static void add_keys(struct buf *text, uint64_t count, const char *state) {
 }
 
 static void describe(struct columns *out, const Lightcone__V1__Topic *topic,
-                     const Lightcone__V1__TopicTally *tally, const struct err *err) {
+                     const Lightcone__V1__TopicTally *tally, const char *why_not) {
     admin_json_describe(out, &topic->base);
     if (tally == NULL) {
-        cli_json_string(out->json, "not_counted", err->message);
+        cli_json_string(out->json, "not_counted", why_not);
         return;
     }
     columns_fields(out, tally,
@@ -50,22 +50,6 @@ static const Lightcone__V1__TopicTally *find_tally(
     return NULL;
 }
 
-// A consumer may count its own topics, but not the whole keyspace.
-static const Lightcone__V1__OutboxTallyResponse *tally_topic(struct cli *cli,
-                                                             const Lightcone__V1__Topic *topic) {
-    Lightcone__V1__OutboxTallyRequest request = LIGHTCONE__V1__OUTBOX_TALLY_REQUEST__INIT;
-    request.keyspace = topic->keyspace;
-    request.topic = topic->name;
-    struct err err;
-    const Lightcone__V1__OutboxTallyResponse *tallies =
-        CALL(cli->session, OutboxTally, &request, &err);
-    if (tallies == NULL) {
-        cli_warn(cli, "cannot count the pending messages in %s, topic %s: %s", topic->keyspace,
-                 topic->name, err.message);
-    }
-    return tallies;
-}
-
 static void print(struct cli *cli, const Lightcone__V1__TopicListResponse *list) {
     const Lightcone__V1__OutboxTallyResponse *tallies = NULL;
     struct err err = {0};
@@ -77,16 +61,13 @@ static void print(struct cli *cli, const Lightcone__V1__TopicListResponse *list)
             Lightcone__V1__OutboxTallyRequest request = LIGHTCONE__V1__OUTBOX_TALLY_REQUEST__INIT;
             request.keyspace = topic->keyspace;
             tallies = CALL(cli->session, OutboxTally, &request, &err);
-            if (tallies == NULL && err.status != STATUS_PERMISSION_DENIED) {
+            if (tallies == NULL) {
                 cli_warn(cli, "cannot count the pending messages in %s: %s", topic->keyspace,
                          err.message);
             }
         }
-        const Lightcone__V1__OutboxTallyResponse *found = tallies;
-        if (found == NULL && err.status == STATUS_PERMISSION_DENIED) {
-            found = tally_topic(cli, topic);
-        }
-        describe(columns_row(out), topic, find_tally(found, topic->name), &err);
+        describe(columns_row(out), topic, find_tally(tallies, topic->name),
+                 tallies == NULL ? err.message : "the user may not count this topic");
     }
     columns_show(out, "topics", NULL,
                  "KEYSPACE, TOPIC, >WAITING, >SIZE, >OLDEST, >DEAD, >CONSUMERS, ~KEYS");
