@@ -33,7 +33,11 @@ cluster_suite(
             "FaultTest",
             "KeyTest",
         ],
-        "least_privilege_test": ["RunnerTest"],
+        "least_privilege_test": [
+            "NoGrantTest",
+            "PredecessorTest",
+            "RunnerTest",
+        ],
         "sso_test": [
             "CommandsTest",
             "FilesTest",

@@ -29,7 +29,7 @@ class ConsumerTest(RoleCase):
             self.command(f"outbox topics create shop {topic}")
         self.command("grant add mailer consumer shop --topic mail")
         mailer = self.user("mailer")
-        self.assertEqual(self.beyond_any_user(mailer), {"Outbox/Show", "Outbox/Subscribe", "Admin/TopicList", "Admin/KeyspaceHomes"})
+        self.assertEqual(self.beyond_any_user(mailer), {"Outbox/Show", "Outbox/Subscribe", "Outbox/Tally", "Admin/TopicList", "Admin/KeyspaceHomes"})
         for keyspace, topic, expected in ("shop", "mail", OK), ("shop", "mai", DENIED), ("shop", "mail2", DENIED), ("other", "mail", DENIED):
             for name, kind in ("Subscribe", pb.SubscribeRequest), ("Show", pb.OutboxShowRequest), ("Tally", pb.OutboxTallyRequest):
                 self.assertEqual(mailer.verdict(OUTBOX + name, kind(keyspace=keyspace, topic=topic)), expected, (name, keyspace, topic))
@@ -42,6 +42,10 @@ class ConsumerTest(RoleCase):
 
         listed = cli("--certs", str(self.cluster.pki.client("mailer")), "outbox", "topics", "list", "shop", address=self.node.rpc)
         self.assertRegex(listed.stdout, r"\nshop +mail +2 ")
+        self.assertRegex(listed.stdout, r"\nshop +mail2 +\? ")
+        self.assertEqual(listed.stderr, "")
+        counted = mailer.call(OUTBOX + "Tally", pb.OutboxTallyRequest(keyspace="shop")).topics
+        self.assertEqual([(it.topic, it.effects) for it in counted], [("mail", 2)])
 
         def consume(topic: str) -> str:
             waiting = self.caller(self.cluster.root).call(OUTBOX + "Show", pb.OutboxShowRequest(keyspace="shop", topic=topic)).effects[0]
@@ -66,11 +70,54 @@ class ConsumerTest(RoleCase):
         self.assertEqual(stream.end()[0], DENIED)
 
     def test_wrong_grants_name_the_cause(self) -> None:
-        for line, says in (("consumer shop", "requires --topic"), ("consumer shop --topic mail --prefix a", "takes no --prefix"),
-                           ("consumer --topic mail", "requires a KEYSPACE"), ("reader shop --topic mail", "only to the consumer"),
-                           ("consumer shop --topic Mail", "a-z, 0-9"), ("runner shop", "whole cluster")):
+        for line, says in (("consumer shop", "topic: required"), ("consumer shop --topic mail --prefix a", "prefix: does not apply"),
+                           ("consumer --topic mail", "keyspace: required"), ("reader shop --topic mail", "only to the consumer"),
+                           ("consumer shop --topic Mail", "a-z, 0-9"), ("runner shop", "whole cluster"), ("reader shop --topic=", "is empty")):
             done = cli("--certs", str(self.cluster.root), "grant", "add", "app", *line.split(), address=self.node.rpc, check=False)
             self.assertIn(says, done.stderr)
+        unset = cli("--certs", str(self.cluster.root), "grant", "add", "app", "admin", "", address=self.node.rpc, check=False)
+        self.assertIn("KEYSPACE is empty", unset.stderr)
+        self.assertEqual(self.command("grant list app")["grants"], [])
+
+
+class NoGrantTest(RoleCase):
+    def test_a_command_for_one_node_is_denied(self) -> None:
+        for words in "node show 1", "node skew 1", "node show 9":
+            done = cli("--certs", str(self.cluster.pki.client("nobody")), *words.split(), address=self.node.rpc, check=False)
+            self.assertIn("user 'nobody' needs the operator role", done.stderr, words)
+        self.assertIn("unknown node 9", cli("--certs", str(self.cluster.root), "node", "show", "9", address=self.node.rpc, check=False).stderr)
+
+
+class PredecessorTest(RoleCase):
+    def test_a_runner_reads_only_the_deleted_keyspaces_that_its_job_has_followed(self) -> None:
+        runner, ids = self.user("jobs", "runner"), {}
+
+        def create(label: str, name: str) -> None:
+            self.command(f"keyspace create {name} --shards 1 --replicas 1")
+            ids[label] = self.command(f"keyspace show {name}")["id"]
+
+        def follow(name: str, option: str = "--replace") -> None:
+            self.command(f"job create backup one --keyspace {name} --to {self.cluster.path}/one {option}")
+
+        def readable() -> set[str]:
+            return {label for label, id in ids.items() if runner.status(DATA + "Watch", pb.WatchRequest(keyspace_id=id, allow_deleted=True)) == "OK"}
+        create("first", "a")
+        follow("a", "")
+        for name in "b", "c":
+            create(f"old {name}", name)
+            self.command(f"keyspace delete {name} --yes")
+        create("second", "b")
+        follow("b")
+        self.assertEqual(readable(), {"second"})
+        self.command("keyspace rename b c")
+        self.assertEqual(readable(), {"second"})
+
+        self.command("keyspace delete c --yes")
+        create("third", "c")
+        follow("c")
+        self.assertEqual(readable(), {"second", "third"})
+        follow("a")
+        self.assertEqual(readable(), {"first"})
 
 
 class RunnerTest(RoleCase):
