@@ -70,8 +70,10 @@ class NodeLogTest(Case):
         node = self.start()
         node.pause()
         before = on_disk(node)
-        arguments = ["--config", str(node.config), "--set", "audit.file=$AUDIT", "--set", "listen.http=127.0.0.1:0"]
-        self.assertIn("in use by another process", run_daemon(*arguments).stderr)
+        suspicious = node.data.with_name("$AUDIT")  # so that the process logs a line before it opens the directory
+        arguments = ["--config", str(node.config), "--set", f"audit.file={suspicious}", "--set", "listen.http=127.0.0.1:0"]
+        self.assertRegex(run_daemon(*arguments).stderr, "(?s)config.suspicious.*in use by another process")
+        self.assertFalse(os.path.exists("$AUDIT"))
         self.assertEqual(on_disk(node), before)
         foreign = node.data.with_name("foreign")
         foreign.mkdir()
