@@ -105,14 +105,14 @@ class PredecessorTest(RoleCase):
         follow("a", "")
         for name in "b", "c":
             create(f"old {name}", name)
-            self.command(f"keyspace delete {name} --yes")
+            self.command(f"keyspace delete {name}")
         create("second", "b")
         follow("b")
         self.assertEqual(readable(), {"second"})
-        self.command("keyspace rename b c")
+        self.command("keyspace alter b --name c")
         self.assertEqual(readable(), {"second"})
 
-        self.command("keyspace delete c --yes")
+        self.command("keyspace delete c")
         create("third", "c")
         follow("c")
         self.assertEqual(readable(), {"second", "third"})
