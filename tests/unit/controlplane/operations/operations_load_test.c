@@ -20,13 +20,17 @@ static struct operations_history *history;
 static struct operations_range ranges[RANGES_MAX];
 static uint32_t range_count;
 
-static void start(const char *regions, uint32_t shards) {
+static void start_at(uint32_t version, const char *regions, uint32_t shards) {
     buf_init(&command, 1 << 12);
-    world = world_create(regions);
+    world = world_create_at(regions, version);
     history = operations_history_create(world->nodes[2].operations);
     world_keyspace(world, shards, 3);
     world_run(world, 3 * MINUTE);
     world->handovers = 0;
+}
+
+static void start(const char *regions, uint32_t shards) {
+    start_at(CLUSTER_VERSION_MIN, regions, shards);
 }
 
 static int teardown(void **state) {
@@ -308,9 +312,9 @@ TEST(test_load_history_marks_splits_and_merges_until_they_age_out) {
     assert_int_equal(range_count, 0);
 }
 
-// Regression: the history lacked the reads that `shard hot` counted.
-TEST(test_load_history_adds_the_follower_reads_of_all_nodes) {
-    start("aaa", 1);
+// Returns the recorded rate of a shard with 100 requests at its leader, and 35 follower reads.
+static int rate_with_follower_reads(uint32_t version) {
+    start_at(version, "aaa", 1);
     const struct shard_id id = {FIRST};
     const uint32_t follower = world->shards[FIRST].leader % 3 + 1;
     world->shards[FIRST].rate = 100;
@@ -322,8 +326,17 @@ TEST(test_load_history_adds_the_follower_reads_of_all_nodes) {
         operations_count(world->nodes[follower].operations, id, HEAT_READ, 5);
         record(1);
     }
-    assert_int_equal((int)(ranges[0].cells[2].rate + 0.5F), 135);
     assert_int_equal(usage(FIRST).rate, 100);
+    return (int)(ranges[0].cells[2].rate + 0.5F);
+}
+
+TEST(test_load_history_lacks_follower_reads_while_older_nodes_may_listen) {
+    assert_int_equal(rate_with_follower_reads(CLUSTER_VERSION_MIN), 100);
+}
+
+// Regression: the history lacked the reads that `shard hot` counted.
+TEST(test_load_history_adds_the_follower_reads_of_all_nodes) {
+    assert_int_equal(rate_with_follower_reads(CLUSTER_VERSION_LOAD_MOVES), 135);
     record(20);
     assert_int_equal((int)(ranges[0].cells[4].rate + 0.5F), 100);
 }
