@@ -387,6 +387,7 @@ message CommitResponse {
   repeated CounterValue counters = 6;
   bytes failed_key = 7;
   uint64 stock_elsewhere = 8;
+  uint32 pause_us = 9;
 }
 message TxnStatusRequest {
   string keyspace = 1;

@@ -572,11 +572,12 @@ class CommitRequest(_message.Message):
     def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., reads: _Optional[_Iterable[_Union[ReadSpan, _Mapping]]] = ..., snapshot: _Optional[int] = ..., restore: _Optional[int] = ..., run: _Optional[int] = ..., settle: bool = ..., in_order: bool = ..., raw: bool = ..., note: _Optional[str] = ...) -> None: ...
 
 class CommitResponse(_message.Message):
-    __slots__ = ["counters", "failed_condition", "failed_key", "header", "result", "stock_elsewhere", "timestamp", "txn_id"]
+    __slots__ = ["counters", "failed_condition", "failed_key", "header", "pause_us", "result", "stock_elsewhere", "timestamp", "txn_id"]
     COUNTERS_FIELD_NUMBER: _ClassVar[int]
     FAILED_CONDITION_FIELD_NUMBER: _ClassVar[int]
     FAILED_KEY_FIELD_NUMBER: _ClassVar[int]
     HEADER_FIELD_NUMBER: _ClassVar[int]
+    PAUSE_US_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
     STOCK_ELSEWHERE_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
@@ -585,11 +586,12 @@ class CommitResponse(_message.Message):
     failed_condition: int
     failed_key: bytes
     header: ResponseHeader
+    pause_us: int
     result: CommitResult
     stock_elsewhere: int
     timestamp: int
     txn_id: bytes
-    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., txn_id: _Optional[bytes] = ..., result: _Optional[_Union[CommitResult, str]] = ..., timestamp: _Optional[int] = ..., failed_condition: _Optional[int] = ..., counters: _Optional[_Iterable[_Union[CounterValue, _Mapping]]] = ..., failed_key: _Optional[bytes] = ..., stock_elsewhere: _Optional[int] = ...) -> None: ...
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., txn_id: _Optional[bytes] = ..., result: _Optional[_Union[CommitResult, str]] = ..., timestamp: _Optional[int] = ..., failed_condition: _Optional[int] = ..., counters: _Optional[_Iterable[_Union[CounterValue, _Mapping]]] = ..., failed_key: _Optional[bytes] = ..., stock_elsewhere: _Optional[int] = ..., pause_us: _Optional[int] = ...) -> None: ...
 
 class Condition(_message.Message):
     __slots__ = ["absent", "commit_before", "exists", "key", "timestamp_at_most", "value_equals", "version_equals"]
