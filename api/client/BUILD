@@ -35,6 +35,7 @@ lightcone_cc_library(
         "epoch.h",
         "history.h",
         "home_state.h",
+        "pause.h",
         "stale.h",
         "watch_early.h",
         "watch_lazy.h",

@@ -225,7 +225,7 @@ static enum status lc_decode_field(struct lc_rows *rows, enum lc_kind kind, stru
     if (kind != LC_KIND_COMMIT) { return STATUS_OK; }
     if (field->number == 6) { return lc_add_counter(rows, proto_get_bytes(r, field), out); }
     if (field->number == 7) { out->conflict_key = proto_get_bytes(r, field); }
-    if (field->number == 8) { out->limit = proto_get_uint(r, field); }
+    if (field->number == 8 || field->number == 9) { out->limit = proto_get_uint(r, field); }
     return STATUS_OK;
 }
 

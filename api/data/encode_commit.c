@@ -6,6 +6,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_reach.h"
+#include "txn/gateway/gateway_bulk.h"
 
 #include <stdio.h>
 
@@ -102,6 +103,10 @@ enum status data__encode_commit(struct data *self, struct proto_writer *w,
     if (outcome.status == STATUS_CONDITION_FAILED) {
         proto_put_bytes(w, PB_COMMIT_RESPONSE_FAILED_KEY, failed_key);
         proto_put_uint(w, PB_COMMIT_RESPONSE_STOCK_ELSEWHERE, answer->result->stock_elsewhere);
+    }
+    if (outcome.status == STATUS_OK && answer->commit.size > 0) {
+        proto_put_uint(w, PB_COMMIT_RESPONSE_PAUSE_US,
+                       gateway_pause_after_commit_ns(self->config.gateway, answer->commit) / 1000);
     }
     return w->status;
 }

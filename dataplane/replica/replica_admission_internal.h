@@ -69,8 +69,9 @@ enum { REPLICA_TENANTS = 256 };
 // Keyspaces whose serial numbers collide share a turn.
 struct replica_tenant {
     uint64_t round;
-    uint64_t spent[2];        // in that round, by smaller commits and by bulk commits
-    uint64_t small_until_ns;  // until then, it counts as having reads or smaller commits
+    uint64_t spent[2];          // in that round, by smaller commits and by bulk commits
+    uint64_t small_until_ns;    // until then, it counts as having reads or smaller commits
+    uint64_t commits_until_ns;  // likewise, for the smaller commits alone
 };
 
 struct replica_turns {
@@ -79,6 +80,8 @@ struct replica_turns {
     uint32_t latest;           // serial number of the keyspace that was active last
     uint64_t latest_until_ns;  // it competes until then
     uint64_t others_until_ns;  // and some other keyspace until then
+    uint64_t busy_ns;          // of the loop, that no pause of a bulk job accounts for yet
+    uint64_t paused_until_ns;  // the end of the latest pause
     struct replica_tenant tenants[REPLICA_TENANTS];
 };
 

@@ -6,11 +6,15 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_internal.h"
 #include "dataplane/shard/shard_home.h"
 
 #define ACTIVE_NS UINT64_C(1000000000)
+
+enum { GAP_PER_BUSY = 3, QUANTUM_GAP_NS_MAX = 20000000, PAUSE_NS_MAX = 1000000000 };
+enum { BUSY_NS_MAX = 30000000 };  // older work is forgotten
 
 static bool takes_turns(const struct replica *self) {
     const struct bytes *start = self->descriptor.start;
@@ -27,7 +31,8 @@ static struct replica_tenant *tenant_of(const struct replica *self) {
     struct replica_tenant *tenant =
         &turns->tenants[shard_keyspace_serial(keyspace_of(self)) % REPLICA_TENANTS];
     if (tenant->round != turns->round) {
-        *tenant = (struct replica_tenant){turns->round, .small_until_ns = tenant->small_until_ns};
+        tenant->round = turns->round;
+        tenant->spent[false] = tenant->spent[true] = 0;
     }
     return tenant;
 }
@@ -56,11 +61,46 @@ void replica_note_read(struct replica *self) {
     tenant_of(self)->small_until_ns = self->table->turns.latest_until_ns;
 }
 
+static void note_small_commit(struct replica *self) {
+    if (!takes_turns(self)) { return; }
+    replica_note_read(self);
+    tenant_of(self)->commits_until_ns = self->table->turns.latest_until_ns;
+}
+
 bool replica_should_yield(const struct replica *self, uint64_t cost) {
     if (cost < SHARD_BULK_COST || !takes_turns(self)) { return false; }
     const struct replica_tenant *tenant = tenant_of(self);
     return replica__now(self) < tenant->small_until_ns &&
            (tenant->spent[true] >= self->table->turns.quantum || self->unadmitted != NULL);
+}
+
+// --- Pauses of bulk jobs ---
+
+bool replica_table_has_other_clients(const struct replica_table *self, uint32_t keyspace,
+                                     bool job_reads) {
+    const struct replica_turns *turns = &self->turns;
+    const uint32_t serial = shard_keyspace_serial(keyspace);
+    const struct replica_tenant *tenant = &turns->tenants[serial % REPLICA_TENANTS];
+    const uint64_t others_until_ns =
+        serial == turns->latest ? turns->others_until_ns : turns->latest_until_ns;
+    const uint64_t own_until_ns = job_reads ? tenant->commits_until_ns : tenant->small_until_ns;
+    return turns->quantum != 0 &&
+           env_now(self->config.env) < max_u64(others_until_ns, own_until_ns);
+}
+
+// Consecutive pauses end a multiple of the loop's work apart. So the jobs together, with any number
+// of commits in flight, fill the loop only up to that fraction.
+uint64_t replica_table_reserve_pause(struct replica_table *self, uint64_t cost) {
+    struct replica_turns *turns = &self->turns;
+    const uint64_t now_ns = env_now(self->config.env);
+    const uint64_t busy_ns = min_u64(turns->busy_ns, BUSY_NS_MAX);
+    const uint64_t gap_ns =
+        min_u64(GAP_PER_BUSY * busy_ns, cost * QUANTUM_GAP_NS_MAX / SHARD_QUANTUM);
+    const uint64_t pause_ns =
+        min_u64(max_u64(turns->paused_until_ns, now_ns) + gap_ns - now_ns, PAUSE_NS_MAX);
+    turns->busy_ns = busy_ns - gap_ns / GAP_PER_BUSY;
+    turns->paused_until_ns = now_ns + pause_ns;
+    return pause_ns;
 }
 
 // --- Turns ---
@@ -83,7 +123,7 @@ void replica__ask_turn(struct replica *self, struct replica_proposal *proposal) 
     if (proposal->cost >= SHARD_BULK_COST) {
         replica__note_active(self);
     } else if (proposal->cost > 0) {
-        replica_note_read(self);
+        note_small_commit(self);
     }
     proposal->since_ns = self->used_ns;
     if (self->unadmitted == NULL && !spend(self, proposal, proposal->since_ns)) {

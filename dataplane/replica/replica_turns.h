@@ -20,3 +20,9 @@ void replica_note_read(struct replica *self);
 // Returns whether a bulk commit should not be proposed yet: it would have to wait, and delay the
 // smaller requests of its own keyspace.
 bool replica_should_yield(const struct replica *self, uint64_t cost);
+// Returns whether a bulk job in this keyspace would delay other requests on this node. If the job
+// itself reads, reads of its keyspace do not count.
+bool replica_table_has_other_clients(const struct replica_table *self, uint32_t keyspace,
+                                     bool job_reads);
+// Returns how many nanoseconds such a job should wait before it replaces a commit of this cost.
+uint64_t replica_table_reserve_pause(struct replica_table *self, uint64_t cost);

@@ -5,6 +5,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_range.h"
+#include "dataplane/replica/replica_snapshot_pace.h"
 #include "dataplane/replica/replica_turns.h"
 #include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
@@ -239,6 +240,42 @@ TEST(test_bulk_commits_do_not_yield_to_a_long_page_of_keys) {
     drain();
     scan_keys(1000);
     assert_int_equal(admitted(GREEDY_KEY, 10, SHARD_BULK_COST), 1);
+}
+
+TEST(test_a_bulk_job_pauses_only_for_other_clients) {
+    const struct replica_table *table = node_core_table(fleet->nodes[1].core);
+    assert_int_equal(admitted(GREEDY_KEY, 10, SHARD_BULK_COST), 10);
+    drain();
+    assert_false(replica_table_has_other_clients(table, 1, false));
+    read_from(SECOND_KEY);
+    assert_true(replica_table_has_other_clients(table, 1, false));
+    assert_false(replica_table_has_other_clients(table, 1, true));
+    assert_int_equal(fleet_put(fleet, 1, SECOND_KEY, 1), STATUS_OK);
+    assert_true(replica_table_has_other_clients(table, 1, true));
+    fleet_run(fleet, 1100);
+    assert_false(replica_table_has_other_clients(table, 1, false));
+    read_from(QUIET_KEY);
+    assert_true(replica_table_has_other_clients(table, 1, true));
+}
+
+TEST(test_pauses_end_a_multiple_of_the_work_apart) {
+    enum { MS = 1000000 };
+    struct replica_table *table = node_core_table(fleet->nodes[1].core);
+    assert_int_equal(replica_table_reserve_pause(table, SHARD_QUANTUM), 0);
+    for (uint64_t i = 1; i <= 2; i++) {
+        replica_table_note_busy(table, 0, MS);
+        assert_int_equal(replica_table_reserve_pause(table, SHARD_QUANTUM), 3 * i * MS);
+    }
+    // A loop that other clients saturate still admits a quantum every 20 ms.
+    replica_table_note_busy(table, 0, UINT64_C(1000) * MS);
+    assert_int_equal(replica_table_reserve_pause(table, SHARD_QUANTUM), 26 * MS);
+    // One turn may finish several commits, which share its work.
+    assert_int_equal(replica_table_reserve_pause(table, SHARD_QUANTUM), 46 * MS);
+    for (int i = 0; i < 50; i++) {
+        replica_table_note_busy(table, 0, UINT64_C(10) * MS);
+        (void)replica_table_reserve_pause(table, SHARD_QUANTUM);
+    }
+    assert_int_equal(replica_table_reserve_pause(table, SHARD_QUANTUM), 1000 * MS);
 }
 
 void test_program_setup(void) {

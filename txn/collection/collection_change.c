@@ -14,6 +14,7 @@
 #include "txn/collection/collection_audit.h"
 #include "txn/collection/collection_key.h"
 #include "txn/collection/collection_runner.h"
+#include "txn/gateway/gateway_bulk.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -23,6 +24,7 @@ enum {
     BATCH_SIZE_MAX = 4 << 20,
     BATCH_DIVISOR = 4,  // after a conflict
     BATCH_DELETES_MAX = 4000,
+    BATCH_SHARED_MAX = 200,  // of either, while other clients use the node
 };
 
 // Keys that existed at some time after the index was added. Any other document was written later,
@@ -86,6 +88,34 @@ static bool is_time_up(const struct collection_op *op) {
     return self->has_progressed && collection__now_ns(op) >= self->until_ns;
 }
 
+// --- Yielding to other clients
+
+static bool has_other_clients(const struct collection_op *op) {
+    return gateway_has_other_clients(op->service->config.gateway,
+                                     shard_keyspace_of(op->call->root));
+}
+
+static uint32_t batch_limit(const struct collection_op *op, uint32_t count) {
+    return has_other_clients(op) ? (uint32_t)min_u64(count, BATCH_SHARED_MAX) : count;
+}
+
+static void begin_batch(struct collection_op *op) {
+    collection__begin(op, true, inspect);
+}
+
+static void end_batch(struct collection_op *op) {
+    const struct change *self = op->state;
+    const uint64_t pause_ns =
+        has_other_clients(op)
+            ? gateway_pause_after_rows_ns(op->service->config.gateway, BATCH_SHARED_MAX)
+            : 0;
+    if (pause_ns == 0) {
+        begin_batch(op);
+        return;
+    }
+    collection__sleep(op, min_u64(collection__now_ns(op) + pause_ns, self->until_ns), begin_batch);
+}
+
 // --- Dropping
 
 static void report_failure(struct collection_op *op, bool has_entries) {
@@ -123,7 +153,7 @@ static void on_swept(struct collection_op *op) {
     if (op->resume.size == 0 && self->schema->dropped_count > 1) {
         self->sweep_id = self->schema->dropped[1];
     }
-    collection__begin(op, true, inspect);
+    end_batch(op);
 }
 
 // A range delete would raise the shard's cutoff, and with it send all writers to the schema's
@@ -162,8 +192,8 @@ static void sweep(struct collection_op *op, uint64_t id) {
         collection__begin(op, true, inspect);
         return;
     }
-    struct collection_scan scan = {op->rows[1].key, end_of_index(op, id), BATCH_DELETES_MAX,
-                                   .is_keys_only = true};
+    struct collection_scan scan = {op->rows[1].key, end_of_index(op, id),
+                                   batch_limit(op, BATCH_DELETES_MAX), .is_keys_only = true};
     const struct slice position = op->rows[1].value;
     if (position.size <= SHARD_USER_KEY_SIZE_MAX &&
         slice_compare(position, shard_user_key(scan.start)) > 0 &&
@@ -303,7 +333,7 @@ static void on_batch_committed(struct collection_op *op) {
     self->indexed_count += self->pending_count;
     self->batch_count =
         (uint32_t)min_u64(2 * (uint64_t)self->audit.document_count, BATCH_DOCUMENTS_MAX);
-    collection__begin(op, true, inspect);
+    end_batch(op);
 }
 
 static void commit_batch(struct collection_op *op) {
@@ -350,6 +380,7 @@ static void audit_batch(struct collection_op *op) {
 static void read_batch(struct collection_op *op) {
     struct change *self = op->state;
     struct codec_reader rest = self->listing.rest;
+    self->batch_count = batch_limit(op, self->batch_count);
     struct slice *keys = collection__alloc(op, self->batch_count * sizeof(*keys));
     uint32_t count = 0;
     while (count < self->batch_count && codec_remaining(&rest) > 0) {

@@ -18,6 +18,7 @@ lightcone_cc_library(
         "//dataplane/hlc",
         "//dataplane/obs",
         "//dataplane/port",
+        "//dataplane/replica",
         "//dataplane/shard",
         "//txn/apply",
         "//txn/command",

@@ -210,6 +210,10 @@ void router_on_absorbed(struct router *self, struct shard_id shard) {
     }
 }
 
+struct replica_table *router_table(const struct router *self) {
+    return self->config.table;
+}
+
 struct fair_pool *router_waiting_pool(const struct router *self) {
     return participant_waiting_pool(self->config.participant);
 }

@@ -161,6 +161,7 @@ struct router_stats {
     uint64_t in_flight;     // calls now
 };
 struct router_stats router_stats(const struct router *self);
+struct replica_table *router_table(const struct router *self);
 // See participant_waiting_pool.
 struct fair_pool *router_waiting_pool(const struct router *self);
 // Asserts the invariants of the tables; O(calls_max). For tests and the simulator.

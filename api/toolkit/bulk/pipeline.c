@@ -11,6 +11,7 @@
 #include "api/toolkit/bulk/pipeline.h"
 
 #include "api/client/lightcone_warning.h"
+#include "api/client/pause.h"
 #include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/progress.h"
@@ -76,6 +77,14 @@ struct amount {
     size_t size;
 };
 
+// The place of a finished commit in the window, while its node wants the job to pause.
+struct pause {
+    struct pause *prev;
+    struct pause *next;
+    struct amount amount;
+    uint64_t until_ns;
+};
+
 struct pipeline {
     struct pipeline_options options;
     pthread_t sender;
@@ -94,6 +103,8 @@ struct pipeline {
     uint32_t commit_rows_max;
     struct amount held;
     struct amount window;
+    struct pause *pauses;
+    struct amount paused;
     bool waits;  // the caller does, for room or for the end
     bool finishing;
     struct keyset skipped;    // keys whose first row was skipped
@@ -177,6 +188,33 @@ static void count_committed(struct pipeline *self, const struct batch *batch, ui
             self->stats.skipped_keys -= keyset_add(&self->rewritten, row.key);
         }
     }
+}
+
+static void begin_pause(struct pipeline *self, const struct batch *batch, uint64_t pause_us) {
+    if (!self->options.yields || pause_us == 0) { return; }
+    struct pause *pause = mem_alloc(sizeof(*pause));
+    *pause = (struct pause){.amount = {batch->count, batch->bytes.size},
+                            .until_ns = progress_now_ns() + pause_us * 1000};
+    self->paused.rows += pause->amount.rows;
+    self->paused.size += pause->amount.size;
+    DL_APPEND(self->pauses, pause);
+}
+
+// Returns when the next of the remaining pauses ends.
+static uint64_t end_pauses(struct pipeline *self, uint64_t now) {
+    uint64_t next_ns = UINT64_MAX;
+    for (struct pause *pause = self->pauses, *next; pause != NULL; pause = next) {
+        next = pause->next;
+        if (pause->until_ns > now) {
+            next_ns = min_u64(next_ns, pause->until_ns);
+            continue;
+        }
+        self->paused.rows -= pause->amount.rows;
+        self->paused.size -= pause->amount.size;
+        DL_DELETE(self->pauses, pause);
+        mem_free(pause);
+    }
+    return next_ns;
 }
 
 // For example, of a stock that is not empty.
@@ -294,6 +332,7 @@ static void settle(struct pipeline *self, struct commit *commit, const struct lc
         drop_existing(self, commit, result);
     } else if (result->outcome == LC_COMMITTED) {
         count_committed(self, &commit->batch, result->timestamp);
+        begin_pause(self, &commit->batch, lc_result_pause_us(result));
         release(self, commit);
     } else if (result->status == STATUS_CONDITION_FAILED) {
         on_condition_failed(self, commit, result);
@@ -326,15 +365,21 @@ static void done(void *ctx, const struct lc_result *result) {
     (void)pthread_mutex_unlock(&self->mu);
 }
 
+// A job that yields starts with one commit, and widens its window by the rows that are done. Its
+// first commits would otherwise all arrive before a node can ask for a pause.
 static bool fits_window(const struct pipeline *self, const struct batch *batch) {
-    return self->window.rows + batch->count <= self->options.outstanding_max &&
-           self->window.size < FLYING_SIZE_MAX;
+    const uint64_t taken = self->window.rows + self->paused.rows;
+    const uint64_t done = self->stats.rows + self->stats.existing_rows - self->paused.rows;
+    if (self->options.yields && taken > done) { return false; }
+    return taken + batch->count <= self->options.outstanding_max &&
+           self->window.size + self->paused.size < FLYING_SIZE_MAX;
 }
 
 // Returns the commit to send now, or NULL. Lowers *wake_ns to when another one is due.
 static struct commit *choose(struct pipeline *self, uint64_t now, uint64_t *wake_ns) {
     bool full = false;
     self->walks++;
+    *wake_ns = min_u64(*wake_ns, end_pauses(self, now));
     for (struct commit *commit = self->commits, *next; commit != NULL; commit = next) {
         next = commit->next;
         const bool is_oldest = commit->lane->trunk->walk != self->walks;
@@ -506,6 +551,7 @@ struct pipeline *pipeline_create(const struct pipeline_options *options) {
 void pipeline_destroy(struct pipeline *self) {
     ASSERT(self->finishing && self->commits == NULL);
     ASSERT(self->window.rows == 0);
+    (void)end_pauses(self, UINT64_MAX);
     for (size_t i = 0; i < self->lane_count; i++) {
         bytes_unref(self->lanes[i]->start);
         mem_free(self->lanes[i]);
@@ -522,12 +568,14 @@ void pipeline_destroy(struct pipeline *self) {
     mem_free(self);
 }
 
-// Commits that repeat keys take a round trip each, so they stay large.
+// Commits that repeat keys take a round trip each, so they stay large. While a node asks for pauses,
+// the others are as small as bulk commits can be.
 static bool is_complete(const struct pipeline *self, const struct commit *commit) {
     const struct batch *batch = &commit->batch;
     const bool small = self->options.yields && !batch->repeats;
+    const uint64_t cost = self->pauses != NULL ? SHARD_BULK_COST : SHARD_QUANTUM;
     return batch->count >= self->commit_rows_max || batch->bytes.size >= COMMIT_SIZE_MAX ||
-           (small && shard_commit_cost(batch->bytes.size, batch->count) >= SHARD_QUANTUM);
+           (small && shard_commit_cost(batch->bytes.size, batch->count) >= cost);
 }
 
 // Returns whether the key is in the vacant range, beyond all earlier rows. The longest keys do not

@@ -31,7 +31,7 @@ struct pipeline_options {
     // Stands in for lc_commit in tests; NULL = lc_commit.
     enum status (*commit)(struct lc_client *client, const struct lc_commit *commit,
                           const struct lc_call *call);
-    bool yields;      // to other clients: each commit fits into one turn at its leader
+    bool yields;      // to other clients: commits are small, and pause when a node asks for it
     bool is_metered;  // rate limits apply, unlike in a restore
     // Fails with ALREADY_EXISTS rather than change an existing row, and skips rows that are equal.
     bool guards;

@@ -2,6 +2,7 @@
 // A pipeline over a fake store that loses requests and answers, and refuses commits.
 #include "api/toolkit/bulk/pipeline.h"
 
+#include "api/toolkit/base/progress.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/base/system_time.h"
@@ -15,7 +16,7 @@
 
 #include <cmocka.h>
 
-enum { KEYS = 256, CUT = 100, COMMITS_MAX = 4096, POISON = 0xBAD };
+enum { KEYS = 256, CUT = 100, COMMITS_MAX = 4096, POISON = 0xBAD, PAUSE_US = 50000 };
 
 // Keys have one byte, values are numbers. The sender's thread writes this, the test reads it after
 // pipeline_finish.
@@ -25,10 +26,11 @@ static struct {
     size_t applied_count;
     size_t calls;
     const char *script;  // a letter a call: the Request is lost, the Answer is, Unavailable,
-                         // Limited
+                         // Limited, or it commits with a Pause
     uint32_t rows_max;
     uint8_t watched;  // the commits that reach across this key are counted
     size_t across_count;
+    uint64_t sent_ns[2];  // of the first commits
 } store;
 
 static void apply_once(const struct lc_commit *commit) {
@@ -58,10 +60,12 @@ static enum status fake_commit(struct lc_client *client, const struct lc_commit 
         commit->mutations[commit->mutation_count - 1].key.data[0] >= store.watched;
     if (refused) { return STATUS_INVALID_ARGUMENT; }
     const int fate = store.calls < strlen(store.script) ? store.script[store.calls] : '.';
+    if (store.calls < 2) { store.sent_ns[store.calls] = progress_now_ns(); }
     store.calls++;
-    if (fate == '.' || fate == 'A') { apply_once(commit); }
+    if (fate == '.' || fate == 'A' || fate == 'P') { apply_once(commit); }
     struct lc_result result = {LC_UNKNOWN, .status = STATUS_UNKNOWN_OUTCOME};
     if (fate == '.') { result = (struct lc_result){LC_COMMITTED, .status = STATUS_OK}; }
+    if (fate == 'P') { result = (struct lc_result){LC_COMMITTED, .limit = PAUSE_US}; }
     if (fate == 'U') { result = (struct lc_result){LC_ABORTED, .status = STATUS_UNAVAILABLE}; }
     if (fate == 'L') {
         result = (struct lc_result){LC_ABORTED, .status = STATUS_OVERLOADED,
@@ -230,6 +234,19 @@ static void test_pipeline_yields_with_small_commits(void **state) {
     pipeline_destroy(pipeline);
 }
 
+static void test_pipeline_pauses_when_a_node_asks(void **state) {
+    (void)state;
+    struct pipeline *pipeline = make("PPPP", UINT32_MAX, 60000);
+    struct pipeline_failure failure;
+    for (uint8_t key = 0; key < 64; key++) {
+        assert_true(put(pipeline, key, key, false));
+    }
+    assert_true(pipeline_finish(pipeline, &failure));
+    assert_int_equal(pipeline_stats(pipeline).rows, 64);
+    assert_true(store.sent_ns[1] >= store.sent_ns[0] + UINT64_C(1000) * PAUSE_US);
+    pipeline_destroy(pipeline);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_pipeline_lets_the_last_row_of_a_key_stand),
@@ -241,6 +258,7 @@ int main(void) {
         cmocka_unit_test(test_pipeline_gives_up_with_what_is_known),
         cmocka_unit_test(test_pipeline_gives_up_when_time_is_up),
         cmocka_unit_test(test_pipeline_yields_with_small_commits),
+        cmocka_unit_test(test_pipeline_pauses_when_a_node_asks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

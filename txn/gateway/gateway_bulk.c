@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+// The libraries send a commit to its leader, so this node's replicas know who else is using it.
+#include "txn/gateway/gateway_bulk.h"
+
+#include "dataplane/replica/replica_turns.h"
+#include "txn/gateway/gateway_internal.h"
+
+uint64_t gateway_pause_after_commit_ns(struct gateway *self, struct slice commit) {
+    struct command_commit_reader reader;
+    struct command_mutation first;
+    if (command_commit_open(&reader, commit) != STATUS_OK) { return 0; }
+    const uint64_t cost = shard_commit_cost(commit.size, reader.mutation_count);
+    if (cost < SHARD_BULK_COST) { return 0; }
+    reader = command_commit_mutations(commit);
+    struct replica_table *table = router_table(self->config.router);
+    return command_commit_each(&reader, &first) &&
+                   replica_table_has_other_clients(table, shard_keyspace_of(first.key), false)
+               ? replica_table_reserve_pause(table, cost)
+               : 0;
+}
+
+bool gateway_has_other_clients(const struct gateway *self, uint32_t keyspace) {
+    return replica_table_has_other_clients(router_table(self->config.router), keyspace, true);
+}
+
+uint64_t gateway_pause_after_rows_ns(struct gateway *self, uint32_t row_count) {
+    return replica_table_reserve_pause(router_table(self->config.router),
+                                       shard_commit_cost(0, row_count));
+}
