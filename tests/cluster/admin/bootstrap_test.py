@@ -108,7 +108,8 @@ class FoundTest(unittest.TestCase):
         page = "".join((ROOT / f"docs/how-to/{name}.md").read_text() for name in ("deploy", "troubleshooting", "placement"))
         sections = ("Bootstrap a cluster", "Inspect the cluster", "Moving replicas")
         script = "".join(re.search(rf"(?s)## {name}\n.*?```sh\n(.*?)```", page)[1] for name in sections)
-        script += re.search(r"(?s)```sh\n(.*?)```", (ROOT / "docs/how-to/backup.md").read_text())[1].replace("/srv/backups", "backups")
+        backup = (ROOT / "docs/how-to/backup.md").read_text().split("## Take a backup\n")[1]
+        script += "".join(re.findall(r"(?m)^ *\$ (.*\n)", backup)).replace("/srv/backups", "backups")
         script = script.replace("--at -1h", "--at now")  # the keyspace did not exist an hour ago
         ports = free_ports(8)
         script = re.sub(r"74([1-4])([01])\b", lambda port: str(ports[2 * int(port[1]) - 2 + int(port[2])]), script)

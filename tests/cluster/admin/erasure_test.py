@@ -60,7 +60,7 @@ class ErasureTest(unittest.TestCase):
 
     def follow_page(self, heading: str) -> None:
         section = (ROOT / "docs/how-to/erase-personal-data.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
-        for command in re.findall(r"^ *lightcone (.*)", section, re.MULTILINE):
+        for command in re.findall(r"^ *\$ lightcone (.*)", section, re.MULTILINE):
             self.cli(command)
 
     def restart_nodes(self) -> None:

@@ -19,9 +19,9 @@ cluster_suite(
         "backup_s3_test": ["backup_store_test.py"],
         "prefix_test": [
             "replace_test.py",
-            "//:docs/how-to/restore.md",
+            "//:docs/how-to/restore-tenant.md",
         ],
-        "recovery_guide_test": ["//:docs/how-to/disaster-recovery.md"],
+        "recovery_guide_test": ["//:docs/how-to/lost-cluster.md"],
     },
     full = [
         "backup_minio_test",

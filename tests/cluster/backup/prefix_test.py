@@ -15,7 +15,7 @@ from lightcone import connect
 from replace_test import DECIDED, UNDECIDED, ReplaceCase
 from stubs import pb
 
-MANUAL = pathlib.Path(__file__).resolve().parents[3] / "docs/how-to/restore.md"
+MANUAL = pathlib.Path(__file__).resolve().parents[3] / "docs/how-to/restore-tenant.md"
 GOOD = {"acme": "outside", "acme/a": "good", "acme/gone": "good", "acme/z-last": "good", "acme0": "outside", "zulu/a": "outside"}
 SPOILT = {"acme": "later", "acme/a": "spoilt", "acme/new": "spoilt", "acme/z-last": "spoilt", "acme0": "later", "zulu/new": "later"}
 
@@ -73,7 +73,7 @@ class PrefixTest(PrefixCase):
         self.command("backup stop KS")
         self.command("keyspace alter KS --ttl 1h")
         plan, restore = (re.sub(r"--until \S+", f"--until {good}", it).replace("/srv/backups", "DIR").replace("shop", "KS")
-                         for it in re.findall(r"^lightcone (backup restore .*--prefix.*--replace.*)", MANUAL.read_text(), re.M))
+                         for it in re.findall(r"\$ lightcone (backup restore .*--prefix.*--replace.*)", MANUAL.read_text(), re.M))
         self.assertIn("rows to overwrite: 2\n  acme/a\n  acme/z-last\n", self.command(plan).stdout)
         self.check(False)
         self.command(restore)

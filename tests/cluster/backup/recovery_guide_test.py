@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the drill of docs/how-to/disaster-recovery.md as it is printed, against an S3 server on loopback."""
+"""Runs the drill of docs/how-to/lost-cluster.md as it is printed, against an S3 server on loopback."""
 import contextlib
 import json
 import os
@@ -28,7 +28,7 @@ class DrillTest(unittest.TestCase):
                            TO="s3://backups/drill", AWS_ENDPOINT_URL=f"http://127.0.0.1:{proxy.server_port}", AWS_ACCESS_KEY_ID="user",
                            AWS_SECRET_ACCESS_KEY="secret", PYTHONDONTWRITEBYTECODE="1")
         ports = dict(zip(("8401", "8024", "8025"), map(str, (dev_port(), *free_ports(2)))))
-        page = re.sub("|".join(ports), lambda port: ports[port[0]], (ROOT / "docs/how-to/disaster-recovery.md").read_text())
+        page = re.sub("|".join(ports), lambda port: ports[port[0]], (ROOT / "docs/how-to/lost-cluster.md").read_text())
         opening, selling, losing, restoring, cleaning = re.findall(r"(?s)```sh\n(.*?)```", page.split("## Run a drill\n")[1])
         shell = self.enterContext(subprocess.Popen(["bash", "-e"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
                                                    cwd=folder, env=environment))

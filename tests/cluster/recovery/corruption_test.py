@@ -19,7 +19,7 @@ RUNBOOK = (pathlib.Path(__file__).parents[3] / "docs/how-to/corruption.md").read
 def commands(heading, node):
     section = RUNBOOK.split(f"## {heading}\n")[1].split("\n## ")[0]
     section = section.replace("/var/lib/lightcone", str(node.data)).replace("/etc/lightcone/node.yaml", str(node.config))
-    return [line.split() for line in re.findall(r"(?m)^ *((?:mv|rm|touch|lightconed?) .*)$", section)]
+    return [line.split() for line in re.findall(r"(?m)^ *(?:\$ )?((?:mv|rm|touch|lightconed?) .*)$", section)]
 
 
 def output(node, command):

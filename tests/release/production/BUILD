@@ -7,7 +7,7 @@ cluster_test(
     data = glob(["*.py"]) + [
         "//:docs/how-to/encryption.md",
         "//:docs/how-to/production-checklist.md",
-        "//:docs/how-to/restore.md",
+        "//:docs/how-to/restore-tenant.md",
         "//:docs/how-to/several-nodes.md",
         "//:docs/how-to/tls.md",
         "//dataplane/base:release_header",

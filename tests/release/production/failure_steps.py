@@ -100,8 +100,8 @@ def tenant_restore(site: Deployment) -> None:
     site.cli("kv put shop bolt/wallet 70")
     site.stop(FOLLOWER)  # saves all acknowledged commits
     site.start(FOLLOWER)
-    manual = (CHECKOUT / "docs/how-to/restore.md").read_text().replace("/srv/backups", BACKUPS)
-    plan, restore = (re.sub(r"--until \S+", f"--until {moment}", it) for it in re.findall(r"^lightcone (.*--prefix acme/.*)", manual, re.M))
+    manual = (CHECKOUT / "docs/how-to/restore-tenant.md").read_text().replace("/srv/backups", BACKUPS)
+    plan, restore = (re.sub(r"--until \S+", f"--until {moment}", it) for it in re.findall(r"\$ lightcone (backup .*)", manual, re.M))
     assert "rows to delete: 1\n  acme/payment\n" in site.cli(plan)
     assert site.cli("kv get shop acme/wallet") == "0"
     site.cli(restore)
