@@ -286,8 +286,8 @@ static const struct args_option options[] = {
      .help = "export the state at this time; accepts the same formats as `kv get --at`"},
     {.name = "rescue",
      .kind = ARGS_FLAG,
-     .help = "export without a quorum: what this node holds, and the rest from any replica; "
-             "commits may be missing; exits with 4 if a key range is"},
+     .help = "export without a quorum: the rows that this node holds, and the rest from any "
+             "replica; recent commits may be missing; exits with 4 if a key range is unavailable"},
     {.name = "lossy",
      .kind = ARGS_FLAG,
      .help = "leave out concurrent values, etcd leases and a collection's rows that are not "
