@@ -568,8 +568,8 @@ void pipeline_destroy(struct pipeline *self) {
     mem_free(self);
 }
 
-// Commits that repeat keys take a round trip each, so they stay large. While a node asks for pauses,
-// the others are as small as bulk commits can be.
+// Commits that repeat keys take a round trip each, so they stay large. While a node asks for
+// pauses, the others are as small as bulk commits can be.
 static bool is_complete(const struct pipeline *self, const struct commit *commit) {
     const struct batch *batch = &commit->batch;
     const bool small = self->options.yields && !batch->repeats;
