@@ -113,10 +113,17 @@ static enum status lc_read_token(struct lc_credentials *self, struct err *err) {
                    self->token_file, LC_TOKEN_SIZE_MAX);
 }
 
+// It may be in quotes, or follow "Bearer".
+static bool lc_contains_token(const char *text) {
+    for (const char *at = strstr(text, "lc_"); at != NULL; at = strstr(at + 1, "lc_")) {
+        if (at[3] >= '0' && at[3] <= '9') { return true; }
+    }
+    return strstr(text, "eyJ") != NULL;
+}
+
 static enum status lc_take_token_file(struct lc_credentials *self, const char *path,
                                       struct err *err) {
-    const bool looks_like_token = strncmp(path, "eyJ", 3) == 0 || strncmp(path, "lc_", 3) == 0;
-    if (looks_like_token && access(path, F_OK) != 0) {
+    if (lc_contains_token(path) && access(path, F_OK) != 0) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "token file: expected the path of a file, but got what looks like a token");
     }

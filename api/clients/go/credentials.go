@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +20,8 @@ const (
 	nodeName     = "node.lightcone" // in every node's certificate, whatever its address
 	tokenFileMax = 15 << 10         // A node accepts 16 KiB of headers.
 )
+
+var tokenStart = regexp.MustCompile(`eyJ|lc_[0-9]`)
 
 // credentials is a certificate directory and a token, whose files may change.
 type credentials struct {
@@ -47,7 +50,7 @@ func newCredentials(certs, token, tokenFile string) (*credentials, *Error) {
 		return nil, wrap(ErrInvalidArgument, err)
 	}
 	c := &credentials{dir: absolute, token: token, allowsPlain: dir != certs}
-	if strings.HasPrefix(tokenFile, "eyJ") || strings.HasPrefix(tokenFile, "lc_") {
+	if tokenStart.MatchString(tokenFile) {
 		if _, err := os.Stat(tokenFile); err != nil { // Its text would reveal the token.
 			return nil, invalid("token file: expected the path of a file, but got what looks like a token")
 		}

@@ -87,11 +87,12 @@ class TokenFile:
         self.assertEqual(self.refusals(), [])
 
     def test_a_token_in_place_of_its_path_is_not_quoted(self):
-        for token in (self.idp.token("app"), "lc_1_" + "5" * 64):
+        jwt, secret = self.idp.token("app"), "lc_1_" + "5" * 64
+        for token in jwt, secret, f'"{jwt}"', f"Bearer {secret}":
             option = {"token": f"file:{token}"} if self.client in ("C", "BatchedC") else {"token_file": token}
             message = self.fails("INVALID_ARGUMENT", self.sign_in, **option).message
             self.assertIn("expected the path of a file", message)
-            self.assertNotIn(token[:8], message)
+            self.assertNotIn(token[-20:], message)
 
     def test_a_refusal_is_final_until_the_file_changes(self):
         self.file = self.file.with_name("option")  # It overrides the environment's file, which is missing.

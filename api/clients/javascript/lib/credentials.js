@@ -94,7 +94,7 @@ class Credentials {
     this.allowsPlain = certs.startsWith('prefer:');
     if (certs === 'prefer:') throw new InvalidArgument('expected a directory after prefer:');
     if (!/^[!-~]*$/.test(token)) throw new InvalidArgument('the token contains a space, newline or other invalid character');
-    if (/^(eyJ|lc_)/.test(tokenFile) && !fs.existsSync(tokenFile)) throw new InvalidArgument('token file: expected the path of a file, but got what looks like a token');
+    if (/eyJ|lc_[0-9]/.test(tokenFile) && !fs.existsSync(tokenFile)) throw new InvalidArgument('token file: expected the path of a file, but got what looks like a token');
     this.#tokenFile = tokenFile && path.resolve(tokenFile);
     this.#token = tokenFile ? readToken(this.#tokenFile) : token;
     const folder = path.resolve(certs.replace(/^prefer:/, '')); // Links stay: swapping one exchanges all files at once.

@@ -116,7 +116,7 @@ class Credentials:
             raise InvalidArgument("expected a directory after prefer:")
         if not re.fullmatch(r"[!-~]*", token):
             raise InvalidArgument("the token contains a space, newline or other invalid character")
-        if token_file.startswith(("eyJ", "lc_")) and not os.path.exists(token_file):
+        if re.search("eyJ|lc_[0-9]", token_file) and not os.path.exists(token_file):
             raise InvalidArgument("token file: expected the path of a file, but got what looks like a token")
         self._token_file = pathlib.Path(token_file).absolute() if token_file else None
         self._token = _read_token(self._token_file) if self._token_file else token
