@@ -1,79 +1,111 @@
 // SPDX-License-Identifier: Apache-2.0
-// Outbox.Amend: effects that follow one another in one shard go in one entry, entry after entry.
+// Outbox.Amend: messages that follow one another in one shard go in one entry. A round sends each
+// shard its next entry, so the messages of a key stay in order.
 #include "api/admin/admin_access.h"
-#include "api/rpc/admission.h"
+#include "api/admin/admin_round.h"
 #include "api/stream/effect_wire.h"
 
 #include <string.h>
 
 enum { EFFECTS_MAX = 1000 };
 
+struct entry {
+    struct admin_request request;  // first
+    struct shard_id shard;
+    uint32_t first;  // of the effects
+    uint32_t end;
+};
+
 struct amend {
+    struct admin_round round;  // first
     enum command_act_kind kind;
     struct slice reason;
     uint32_t count;
-    uint32_t next;
-    struct slice locked;  // the key of the latest effect that met a lock
+    uint32_t done_count;
+    uint32_t entry_count;
+    struct entry entries[ADMIN_ROUND_MAX];
     Lightcone__V1__OutboxAmendResponse response;
     struct command_effect effects[EFFECTS_MAX];
+    bool is_done[EFFECTS_MAX];
 };
 
-static void ask(struct admin_call *call);
+static void finish_effect(struct amend *self, uint32_t index, enum status st) {
+    self->is_done[index] = true;
+    self->done_count++;
+    self->response.amended += st == STATUS_OK;
+    self->response.absent += st == STATUS_NOT_FOUND;
+    self->response.locked += st == STATUS_ABORTED_RETRY;
+}
 
-static void told(struct router_call *router, const struct router_result *result) {
-    if (result->status == STATUS_STALE_SHARD_MAP) {  // the messages are grouped again
-        admin__go_on(
-            (struct admin_call *)(void *)((char *)router - offsetof(struct admin_call, router)),
-            ask);
+static void on_answer(struct admin_round *round, struct admin_request *request,
+                      const struct router_result *result) {
+    struct amend *self = (struct amend *)round;
+    const struct entry *entry = (struct entry *)request;
+    if (result->status == STATUS_STALE_SHARD_MAP) { return; }  // the messages are grouped again
+    if (result->status != STATUS_OK) {
+        admin__round_fail(round, result);
         return;
     }
-    struct admin_call *call = admin__told(router, result);
-    if (call == NULL) { return; }
-    struct amend *self = call->progress;
-    for (size_t i = 0; i < result->payload.size && self->next < self->count; i++, self->next++) {
+    struct slice locked = SLICE_EMPTY;
+    uint32_t next = entry->first;
+    for (size_t i = 0; i < result->payload.size && next < entry->end; i++, next++) {
         const enum status st = result->payload.data[i];
-        self->response.amended += st == STATUS_OK;
-        self->response.absent += st == STATUS_NOT_FOUND;
-        self->response.locked += st == STATUS_ABORTED_RETRY;
-        if (st == STATUS_ABORTED_RETRY) { self->locked = self->effects[self->next].key; }
+        finish_effect(self, next, st);
+        if (st == STATUS_ABORTED_RETRY) { locked = self->effects[next].key; }
     }
     // Later letters of a locked key must not overtake.
-    for (; self->next < self->count && slice_equal(self->effects[self->next].key, self->locked);
-         self->next++) {
-        self->response.locked++;
+    for (; next < self->count && slice_equal(self->effects[next].key, locked); next++) {
+        finish_effect(self, next, STATUS_ABORTED_RETRY);
     }
-    admin__go_on(call, ask);
+}
+
+static bool has_entry(const struct amend *self, struct shard_id shard) {
+    for (uint32_t i = 0; i < self->entry_count; i++) {
+        if (shard_id_equal(self->entries[i].shard, shard)) { return true; }
+    }
+    return false;
+}
+
+// Does nothing if this round has an entry for that shard already.
+static void send_entry(struct amend *self, uint32_t first) {
+    struct admin_call *call = self->round.call;
+    const struct shard_map *map = catalog_shard_map(node_core_catalog(admin__core(call)));
+    const struct command_effect *effects = self->effects;
+    const struct shard_descriptor *shard = shard_map_find(map, effects[first].key);
+    const struct shard_id id = shard != NULL ? shard->id : (struct shard_id){0};
+    if (has_entry(self, id)) { return; }
+    uint32_t end = first;
+    struct codec_writer w = codec_rewrite(&call->payload);
+    do {
+        command_act_encode(&w, &(struct command_act){self->kind, .effect = effects[end++],
+                                                     .reason = self->reason});
+    } while (end < self->count && !self->is_done[end] && end - first < COMMAND_BACKS_MAX &&
+             command_effect_before(&effects[end - 1], &effects[end]) && shard != NULL &&
+             shard_map_find(map, effects[end].key) == shard);
+    struct entry *entry = &self->entries[self->entry_count++];
+    *entry = (struct entry){.shard = id, .first = first, .end = end};
+    entry->request.router = (struct router_call){COMMAND_ACTS, effects[first].key,
+                                                 .deadline_ns = admin__deadline_ns(call),
+                                                 .epoch = shard != NULL ? shard->epoch : 0};
+    admin__round_send(&self->round, &entry->request, &w);
 }
 
 static void ask(struct admin_call *call) {
-    const struct amend *self = call->progress;
-    if (self->next == self->count) {
+    struct amend *self = call->progress;
+    if (self->done_count == self->count) {
         admin__reply(call, &self->response.base);
         return;
     }
-    const struct shard_map *map = catalog_shard_map(node_core_catalog(admin__core(call)));
-    const struct command_effect *first = &self->effects[self->next];
-    const struct shard_descriptor *shard = shard_map_find(map, first->key);
-    const struct command_effect *it = first;
-    struct codec_writer w = codec_rewrite(&call->payload);
-    do {
-        command_act_encode(
-            &w, &(struct command_act){self->kind, .effect = *it++, .reason = self->reason});
-    } while (it < self->effects + self->count && it - first < COMMAND_BACKS_MAX &&
-             command_effect_before(it - 1, it) && shard != NULL &&
-             shard_map_find(map, it->key) == shard);
-    if (w.status != STATUS_OK) {
-        admin__fail(call, w.status, NULL, "out of memory for the request");
-        return;
+    self->entry_count = 0;
+    admin__round_begin(&self->round, GATEWAY_RATE_FREE);
+    for (uint32_t i = 0; i < self->count && self->entry_count < ADMIN_ROUND_MAX; i++) {
+        if (!self->is_done[i]) { send_entry(self, i); }
     }
-    call->router = (struct router_call){COMMAND_ACTS,
-                                        first->key,
-                                        .payload = buf_slice(&call->payload),
-                                        .deadline_ns = admin__deadline_ns(call),
-                                        .done = told,
-                                        .epoch = shard != NULL ? shard->epoch : 0,
-                                        .privileged = rpc_call_is_privileged(call->call)};
-    gateway_start(node_core_gateway(admin__core(call)), &call->router);
+    admin__round_close(&self->round);
+}
+
+static void on_round_end(struct admin_round *round) {
+    if (!admin__round_report(round)) { admin__go_on(round->call, ask); }
 }
 
 // False: the call has failed.
@@ -115,6 +147,7 @@ void admin__outbox_amend(struct admin_call *call) {
         return;
     }
     struct amend *self = call->progress = admin__alloc(call, sizeof(*self));
+    self->round = (struct admin_round){call, .on_answer = on_answer, .on_end = on_round_end};
     self->kind = kinds[kind];
     self->reason = slice_from_string(request->reason);
     lightcone__v1__outbox_amend_response__init(&self->response);

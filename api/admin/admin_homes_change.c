@@ -2,6 +2,7 @@
 // KeyspaceAlter with `homes` or `heir`, and KeyspaceRestore for a removed home. Both run a
 // node_home_change, and warn of what it means for the data.
 #include "api/admin/admin_keyspace.h"
+#include "api/admin/admin_round.h"
 #include "api/rpc/admission.h"
 #include "controlplane/node/homes/node_homes.h"
 #include "dataplane/base/assert.h"
@@ -13,6 +14,7 @@
 struct change {
     struct router_call router;  // first
     struct admin_call *call;
+    struct admin_walk *walk;
     struct node_home_change steps;
     char **warnings;
     size_t warning_count;
@@ -199,7 +201,11 @@ static void send_request(struct change *self) {
     self->router.done = on_result;
     self->router.privileged = rpc_call_is_privileged(call->call);
     call->created = hlc_peek(node_core_hlc(core), node_core_wall_us(core));
-    gateway_start(node_core_gateway(core), &self->router);
+    if (self->router.kind == COMMAND_CATALOG) {
+        gateway_start(node_core_gateway(core), &self->router);
+    } else {
+        admin__walk_step(self->walk, &self->router);
+    }
 }
 
 static void step(struct admin_call *call) {
@@ -220,7 +226,7 @@ static void start(struct admin_call *call, struct node_home_order *order, const 
     order->command.unfit_count = admin__unfit_nodes(call, order->command.unfit);
     order->deadline_ns = rpc_call_deadline_ns(call->call);
     struct change *self = call->progress = admin__alloc(call, sizeof(*self));
-    *self = (struct change){.call = call};
+    *self = (struct change){.call = call, .walk = admin__walk_create(call, GATEWAY_RATE_FREE)};
     node_home_change_init(&self->steps, admin__core(call), order);
     step(call);
 }

@@ -1,19 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
-// Outbox.Show: pages of one shard after the other, written into the answer until that is full.
+// Outbox.Show: the shards' pages in key order, written into the answer until that is full.
 // `resume` is a position and a user key.
+//
+// A round asks for the page that is needed next, and reads ahead in the following shards. Reading
+// ahead is wasted behind a shard with several pages, so a round grows only while none had them.
 #include "api/admin/admin_access.h"
+#include "api/admin/admin_round.h"
 #include "api/rpc/admission.h"
 #include "api/stream/effect_wire.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/loop/clock.h"
 #include "txn/command/command_outbox.h"
 
 #include <string.h>
 
 enum { EFFECTS_DEFAULT = 1000, ANSWER_FULL_SIZE = 3 << 20 };
+enum { PAGES_MAX = 32, PAGES_GROWTH = 4, AHEAD_EFFECTS_MIN = 16 };
 // No further page is begun after this time, so that a long range ends within usual deadlines.
 #define GATHER_NS UINT64_C(1000000000)
 
+struct page {
+    struct admin_request request;  // first
+    struct bytes *start;
+    struct bytes *rows;  // NULL = they are missing
+};
+
 struct show {
+    struct admin_round round;  // first
+    struct page pages[PAGES_MAX];
+    uint32_t page_count;
+    uint32_t pages_wanted;
+    size_t held_size;            // of the pages' rows
     struct command_outbox next;  // its limit is what the answer still takes
     struct proto_writer w;
     uint64_t until_ns;
@@ -66,32 +83,83 @@ static enum status take_page(struct admin_call *call, struct slice page) {
 
 static void ask(struct admin_call *call);
 
-static void told(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call = admin__told(router, result);
-    if (call == NULL) { return; }
-    const struct show *self = call->progress;
-    if (take_page(call, result->payload) != STATUS_OK) {
-        admin__fail(call, STATUS_CORRUPT, NULL, "cannot decode the leader's response");
-    } else if (self->next.from.key.size == 0 || is_full(self) ||
-               loop_monotonic_ns() > self->until_ns) {
-        reply(call);
-    } else {
-        admin__go_on(call, ask);
+// A page that was read ahead may be missing. Its shard then comes first in a later round.
+static void on_page(struct admin_round *round, struct admin_request *request,
+                    const struct router_result *result) {
+    struct show *self = (struct show *)round;
+    struct page *page = (struct page *)request;
+    const bool is_needed = page == &self->pages[0];
+    if (result->status != STATUS_OK) {
+        if (is_needed) { admin__round_fail(round, result); }
+    } else if (is_needed || self->held_size < ANSWER_FULL_SIZE) {
+        page->rows = bytes_copy(result->payload);
+        self->held_size += result->payload.size;
     }
 }
 
-static void ask(struct admin_call *call) {
-    const struct show *self = call->progress;
-    struct err err;
-    struct codec_writer w = codec_rewrite(&call->payload);
-    command_outbox_encode(&w, &self->next);
-    if (command_outbox_check(&self->next, &err) != STATUS_OK) {
-        admin__fail(call, err.status, NULL, err.message);
-    } else if (w.status != STATUS_OK) {
-        admin__fail(call, w.status, NULL, "out of memory for the request");
-    } else {
-        admin__read(call, COMMAND_OUTBOX, self->next.from.key, told);
+static bool is_next(const struct show *self, const struct page *page) {
+    static const struct command_position first;
+    return page == &self->pages[0] || (slice_equal(self->next.from.key, bytes_slice(page->start)) &&
+                                       command_position_compare(self->next.from.after, first) == 0);
+}
+
+static void on_round_end(struct admin_round *round) {
+    struct show *self = (struct show *)round;
+    const struct page *page = self->pages;
+    const struct page *end = page + self->page_count;
+    for (; page < end && page->rows != NULL && !is_full(self) && is_next(self, page); page++) {
+        if (take_page(round->call, bytes_slice(page->rows)) != STATUS_OK) {
+            admin__round_fail_corrupt(round);
+            break;
+        }
     }
+    // A shard that does not respond gets the call's whole time, and then fails the call.
+    const bool is_stuck = page < end && page->rows == NULL && is_next(self, page);
+    self->pages_wanted =
+        page == end ? (uint32_t)min_u64(PAGES_GROWTH * (uint64_t)self->page_count, PAGES_MAX) : 1;
+    for (page = self->pages; page < end; page++) {
+        bytes_unref(page->start);
+        bytes_unref(page->rows);
+    }
+    if (admin__round_report(round)) { return; }
+    if (self->next.from.key.size == 0 || is_full(self) ||
+        (loop_monotonic_ns() > self->until_ns && !is_stuck)) {
+        reply(round->call);
+    } else {
+        admin__go_on(round->call, ask);
+    }
+}
+
+static void ask_for_page(struct show *self, const struct command_outbox *request,
+                         uint64_t deadline_ns) {
+    struct page *page = &self->pages[self->page_count++];
+    *page = (struct page){.start = bytes_copy(request->from.key)};
+    page->request.router =
+        (struct router_call){COMMAND_OUTBOX, bytes_slice(page->start), .deadline_ns = deadline_ns};
+    struct codec_writer w = codec_rewrite(&self->round.call->payload);
+    command_outbox_encode(&w, request);
+    admin__round_send(&self->round, &page->request, &w);
+}
+
+static void ask(struct admin_call *call) {
+    struct show *self = call->progress;
+    struct err err;
+    if (admin__failed(call, command_outbox_check(&self->next, &err), &err)) { return; }
+    self->page_count = 0;
+    self->held_size = 0;
+    admin__round_begin(&self->round, GATEWAY_RATE_NEW);
+    ask_for_page(self, &self->next, admin__deadline_ns(call));
+    const uint64_t deadline_ns = min_u64(admin__deadline_ns(call), loop_monotonic_ns() + GATHER_NS);
+    struct command_outbox ahead = self->next;
+    ahead.limit = (uint32_t)max_u64(ahead.limit / self->pages_wanted, AHEAD_EFFECTS_MIN);
+    while (self->page_count < self->pages_wanted && self->round.failure.status == STATUS_OK) {
+        const struct slice previous = bytes_slice(self->pages[self->page_count - 1].start);
+        ahead.from =
+            (struct command_outbox_place){.key = admin__shard_end(call, previous, ahead.end)};
+        if (slice_equal(ahead.from.key, ahead.end)) { break; }
+        ask_for_page(self, &ahead, deadline_ns);
+    }
+    admin__round_close(&self->round);
 }
 
 // False: the call has failed.
@@ -145,6 +213,8 @@ void admin__outbox_show(struct admin_call *call) {
         return;
     }
     if (request->dead) { self->next.topic |= COMMAND_TOPIC_DEAD; }
+    self->round = (struct admin_round){call, .on_answer = on_page, .on_end = on_round_end};
+    self->pages_wanted = 1;
     self->until_ns = loop_monotonic_ns() + GATHER_NS;
     proto_writer_init(&self->w, &call->answer);
     call->progress = self;

@@ -2,7 +2,7 @@
 // Drives node_swap.h for KeyspaceAlter. The node does this, and not the CLI, so that older CLIs and
 // plain gRPC callers get it too.
 #include "api/admin/admin_keyspace.h"
-#include "api/rpc/admission.h"
+#include "api/admin/admin_round.h"
 #include "controlplane/node/shards/node_swap.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/plural.h"
@@ -19,7 +19,8 @@ struct swap {
     struct admin_call *call;
     void (*reply)(struct admin_call *call);
     uint32_t keyspace;
-    struct node_swap steps;  // zero for an alteration that is no swap
+    struct admin_walk *walk;  // of the count in progress; NULL = none
+    struct node_swap steps;   // zero for an alteration that is no swap
 };
 
 static void step(struct admin_call *call);
@@ -77,11 +78,10 @@ static void ask_for_tally(struct swap *self) {
     struct admin_call *call = self->call;
     self->router = (struct router_call){.kind = COMMAND_TALLY,
                                         .key = node_swap_tally_key(&self->steps),
-                                        .payload = buf_slice(&call->payload),
                                         .deadline_ns = admin__deadline_ns(call),
-                                        .privileged = rpc_call_is_privileged(call->call),
                                         .done = on_tally};
-    gateway_start(node_core_gateway(admin__core(call)), &self->router);
+    if (self->walk == NULL) { self->walk = admin__walk_create(call, GATEWAY_RATE_FREE); }
+    admin__walk_step(self->walk, &self->router);
 }
 
 static void step(struct admin_call *call) {
@@ -96,6 +96,7 @@ static void step(struct admin_call *call) {
                             on_proposal);
         break;
     case NODE_SWAP_JOB:
+        self->walk = NULL;  // the first count ends early if the last topic is deleted
         admin__fence_run(call, job, on_job);
         break;
     case NODE_SWAP_TALLY:

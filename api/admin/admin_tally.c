@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// Outbox.Tally: adds up the pages of one shard after the other.
+// Outbox.Tally: adds up the counts of all shards of a keyspace.
 #include "api/admin/admin_access.h"
+#include "api/admin/admin_round.h"
 
 #include <string.h>
 
-enum { PAGE_RECORDS = 4096 };
-
 struct tally {
     bool is_limited;  // to the topics that the caller consumes
+    struct admin_walk *walk;
     struct command_outbox next;
     uint8_t key[SHARD_KEY_SIZE_MAX];
-    uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
     struct command_tally topics[COMMAND_TOPICS_MAX];
 };
 
@@ -97,13 +96,9 @@ static void told(struct router_call *router, const struct router_result *result)
 
 static void ask(struct admin_call *call) {
     const struct tally *self = call->progress;
-    struct codec_writer w = codec_rewrite(&call->payload);
-    command_outbox_encode(&w, &self->next);
-    if (w.status == STATUS_OK) {
-        admin__read(call, COMMAND_TALLY, self->next.from.key, told);
-    } else {
-        admin__fail(call, w.status, NULL, "out of memory for the request");
-    }
+    call->router = (struct router_call){COMMAND_TALLY, self->next.from.key,
+                                        .deadline_ns = admin__deadline_ns(call), .done = told};
+    admin__walk_step(self->walk, &call->router);
 }
 
 void admin__outbox_tally(struct admin_call *call) {
@@ -125,7 +120,6 @@ void admin__outbox_tally(struct admin_call *call) {
     self->is_limited = is_limited && call->topic_id == 0;
     shard_keyspace_prefix(call->keyspace_id, self->key);
     self->next.from.key = slice_make(self->key, SHARD_KEYSPACE_PREFIX_SIZE);
-    self->next.end = command_keyspace_end(self->next.from.key, self->end);
-    self->next.limit = PAGE_RECORDS;
+    self->walk = admin__walk_create(call, GATEWAY_RATE_NEW);
     ask(call);
 }

@@ -3,6 +3,7 @@
 // can be heard knows.
 #include "api/admin/admin_access.h"
 #include "api/admin/admin_keyspace.h"
+#include "api/admin/admin_round.h"
 #include "api/admin/admin_unchanged.h"
 #include "api/rpc/admission.h"
 #include "controlplane/node/cleanup/node_cleanup.h"
@@ -216,6 +217,7 @@ static void propose_deletion(struct admin_call *call) {
 struct deletion {
     struct router_call router;  // first
     struct admin_call *call;
+    struct admin_walk *walk;
     struct node_topic_deletion steps;
 };
 
@@ -248,7 +250,11 @@ static void delete_if_empty(struct admin_call *call) {
         self->steps.phase == NODE_TOPIC_REOPEN ? now_ns + REOPEN_NS : admin__deadline_ns(call);
     self->router.done = on_deletion_step;
     self->router.privileged = rpc_call_is_privileged(call->call);
-    gateway_start(node_core_gateway(admin__core(call)), &self->router);
+    if (self->router.kind == COMMAND_CATALOG) {
+        gateway_start(node_core_gateway(admin__core(call)), &self->router);
+    } else {
+        admin__walk_step(self->walk, &self->router);
+    }
 }
 
 // A removed home cannot be counted, but a restore would bring its messages back.
@@ -285,6 +291,7 @@ void admin__topic_delete(struct admin_call *call) {
     } else if (!admin__failed(call, check_removed_homes(call, &err), &err)) {
         struct deletion *self = call->progress = admin__alloc(call, sizeof(*self));
         self->call = call;
+        self->walk = admin__walk_create(call, GATEWAY_RATE_FREE);
         node_topic_deletion_init_homes(
             &self->steps, catalog_siblings(node_core_catalog(admin__core(call)), command.keyspace),
             command.topic);

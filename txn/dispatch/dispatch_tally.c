@@ -81,6 +81,10 @@ enum status dispatch_tally(struct dispatch *self, const struct shard_descriptor 
         (struct command_effect){request->from.key, request->topic, request->from.after});
     for (uint32_t i = 0; i < request->limit && st == STATUS_OK && it.size < TALLY_SIZE_MAX; i++) {
         st = outbox_walk_next(&it.walk);
+        // The shard may have absorbed its neighbor, which another request counts.
+        if (st == STATUS_OK && slice_compare(it.walk.at.key, request->end) >= 0) {
+            st = STATUS_NOT_FOUND;
+        }
         if (st == STATUS_OK) { st = count(&it); }
         if (st == STATUS_NOT_CACHED && i > 0) {
             st = STATUS_OK;

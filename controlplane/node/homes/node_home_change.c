@@ -75,7 +75,7 @@ static void refuse_unreachable(struct node_home_change *self) {
     refuse(self, "it is unreachable; retry once it is back");
 }
 
-// Each shard costs three round trips, so a large, distant home can outlast the deadline.
+// The shards are walked three times, so a large, distant home can outlast the deadline.
 static void refuse_unanswered(struct node_home_change *self) {
     if (self->responsive_until_ns < self->order.deadline_ns) {
         refuse_unreachable(self);

@@ -35,6 +35,7 @@ cluster_suite(
             "RebuildTest",
         ],
         "idle_follower_test": ["IdleFollowerTest.test_a_hundred_times_the_shards_cost_no_more_entries"],
+        "many_shards_test": ["ManyShardsTest.test_a_silent_shard_holds_up_no_request_of_its_round"],
         "outbox_test": [
             "OutboxTest.test_a_replica_that_returns_by_a_snapshot_has_the_effects",
             "OutboxTest.test_work_is_done_once_while_nodes_and_workers_die",

@@ -53,9 +53,9 @@ static void emit(struct slice key, uint64_t not_before_us) {
     buf_deinit(&value);
 }
 
-static struct command_tally tally(void) {
+static struct command_tally tally_before(struct slice end) {
     struct command_tally tallies[COMMAND_TOPICS_MAX] = {0};
-    struct command_outbox request = {.from = {.key = KEY("")}, .end = KEY("m"), .limit = 100};
+    struct command_outbox request = {.from = {.key = KEY("")}, .end = end, .limit = 100};
     const struct shard_descriptor *shard = shard_map_by_id(leader()->map, WORLD_LEFT);
     struct buf page;
     buf_init(&page, 1 << 20);
@@ -64,6 +64,18 @@ static struct command_tally tally(void) {
     assert_int_equal(command_tally_add(buf_slice(&page), tallies, &request), STATUS_OK);
     buf_deinit(&page);
     return tallies[0];
+}
+
+static struct command_tally tally(void) {
+    return tally_before(KEY("m"));
+}
+
+// After a merge, two requests of one count reach the same shard.
+TEST(test_a_tally_stops_at_the_end_of_its_range) {
+    emit(KEY("a"), 0);
+    emit(KEY("c"), 0);
+    assert_int_equal(tally_before(KEY("c")).sums[COMMAND_SUM_EFFECTS], 1);
+    assert_int_equal(tally().sums[COMMAND_SUM_EFFECTS], 2);
 }
 
 static void deliver(void *ctx, const struct command_outbox_row *row, uint32_t tries) {
