@@ -133,6 +133,7 @@ extern const struct command_table commands_table;
     X(doc_delete)            \
     X(doc_find)              \
     X(doc_count)             \
+    X(doc_collections)       \
     X(doc_index_list)        \
     X(doc_index_create)      \
     X(doc_index_drop)        \

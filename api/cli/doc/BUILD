@@ -17,6 +17,7 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/codec:json",
         "//dataplane/hlc",
+        "//dataplane/shard",
         "//txn/collection:format",
     ],
 )

@@ -20,7 +20,7 @@ enum { FIRST_FIELD = 3 };
 
 // --- Listing
 
-static void describe(struct columns *out, const struct lc_index *index) {
+void doc_describe_index(struct columns *out, const struct lc_index *index) {
     columns_text(out, "NAME", "name", index->name);
     json_t *fields = cli_json_array(out->json, "fields");
     struct buf *cell = doc_buffer();
@@ -52,7 +52,7 @@ static enum cli_exit run_list(struct cli *cli) {
     struct columns *out = columns_create(cli);
     bool are_ready = true;
     for (uint32_t i = 0; i < indexes.count; i++) {
-        describe(columns_row(out), &indexes.items[i]);
+        doc_describe_index(columns_row(out), &indexes.items[i]);
         are_ready = are_ready && indexes.items[i].ready;
     }
     columns_show(out, "indexes", NULL, "NAME, FIELDS, UNIQUE, STATE");

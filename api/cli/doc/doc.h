@@ -7,6 +7,7 @@
 #pragma once
 
 #include "api/client/lightcone_collection.h"
+#include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/session.h"
 
 // --- doc.c
@@ -52,3 +53,5 @@ NODISCARD enum cli_exit doc_read_mutation(struct cli *cli, enum lc_doc_action ac
 
 // Connects, and reads the index, its values, the bounds and the read level.
 NODISCARD enum cli_exit doc_read_selection(struct cli *cli, struct lc_doc_find *out);
+// Adds the name, fields and state of an index to a row.
+void doc_describe_index(struct columns *out, const struct lc_index *index);

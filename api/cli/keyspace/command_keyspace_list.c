@@ -60,17 +60,33 @@ static enum cli_exit run_list(struct cli *cli) {
     return CLI_OK;
 }
 
+struct sizes {
+    const Lightcone__V1__KeyspaceListResponse *list;
+    struct shard_walk_totals *totals;  // of each listed keyspace
+};
+
+static void add_size(void *ctx, const Lightcone__V1__Shard *shard) {
+    const struct sizes *self = ctx;
+    const uint32_t keyspace = admin_json_range_of(shard).keyspace;
+    for (size_t i = 0; i < self->list->n_keyspaces; i++) {
+        if (self->list->keyspaces[i]->id == keyspace) {
+            shard_walk_totals_add(&self->totals[i], shard);
+        }
+    }
+}
+
 static enum cli_exit run_sizes(struct cli *cli) {
     const Lightcone__V1__KeyspaceListResponse *list = ASK(cli, KeyspaceList, NULL, NULL);
     if (list == NULL) { return cli->failure; }
+    struct sizes sizes = {list, arena_alloc(list->n_keyspaces, sizeof(*sizes.totals))};
+    struct err err = {0};
+    if (shard_walk(cli->session, NULL, add_size, &sizes, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, NULL);
+    }
     struct columns *out = columns_create(cli);
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *keyspace = list->keyspaces[i];
-        struct shard_walk_totals totals;
-        struct err err = {0};
-        if (shard_walk_sum(cli->session, keyspace->name, &totals, &err) != STATUS_OK) {
-            return cli_fail_err(cli, &err, NULL);
-        }
+        const struct shard_walk_totals totals = sizes.totals[i];
         admin_json_describe(columns_row(out), &keyspace->base);
         shard_walk_totals_json(out->json, &totals);
         columns_number(out, "SHARDS", NULL, totals.shards);

@@ -6,6 +6,7 @@
 #include "api/toolkit/session/call.h"
 #include "api/toolkit/session/fitness.h"
 #include "api/toolkit/session/shard_walk.h"
+#include "dataplane/base/array.h"
 #include "dataplane/base/plural.h"
 
 #include <inttypes.h>
@@ -79,9 +80,10 @@ struct waiter {
     struct cli *cli;
     const char *regions;
     const struct wait *limit;
-    bool announced;
-    bool fell_back;       // a leader stays outside the first region
-    uint64_t late_shard;  // at which the deadline passed; 0 = none
+    bool fell_back;    // a leader stays outside the first region
+    uint64_t *shards;  // whose leaders have yet to arrive
+    uint32_t count;
+    uint32_t capacity;
 };
 
 // Returns the position of the node's region in the list, or the list's length.
@@ -116,29 +118,41 @@ static bool is_led_best(struct waiter *self, const Lightcone__V1__NodeListRespon
     return true;
 }
 
-static bool poll_shard(struct waiter *self, uint64_t shard) {
-    struct err err;
-    const size_t mark = arena_mark();
-    const Lightcone__V1__NodeListResponse *nodes = CALL(self->cli->session, NodeList, NULL, &err);
-    const Lightcone__V1__ShardShowResponse *show =
-        nodes != NULL ? shard_order_show(self->cli->session, shard, &err) : NULL;
-    // A shard that is gone has merged into one that was checked before it.
-    const bool done =
-        show != NULL ? is_led_best(self, nodes, show) : err.status == STATUS_NOT_FOUND;
-    arena_release(mark, NULL);
-    return done;
+static void add_shard(void *ctx, const Lightcone__V1__Shard *shard) {
+    struct waiter *self = ctx;
+    ARRAY_RESERVE(self->shards, self->count, self->capacity, 16);
+    self->shards[self->count++] = shard->id;
 }
 
-static void wait_for_shard(void *ctx, const Lightcone__V1__Shard *shard) {
-    struct waiter *self = ctx;
-    struct wait wait = wait_start(wait_left_ms(self->limit), POLL_MS);
-    while (self->late_shard == 0 && !poll_shard(self, shard->id)) {
-        if (!self->announced) {
-            cli_warn(self->cli, "waiting: leaders are moving to %s", self->regions);
-        }
-        self->announced = true;
-        if (!wait_again(&wait)) { self->late_shard = shard->id; }
+// Asks about all the shards at once, and keeps those that are not done.
+static void poll_shards(struct waiter *self) {
+    ARENA_SCOPE;
+    const Lightcone__V1__NodeListResponse *nodes = CALL(self->cli->session, NodeList, NULL, NULL);
+    if (nodes == NULL) { return; }
+    const struct call_reply *replies =
+        shard_order_show_each(self->cli->session, self->shards, self->count);
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < self->count; i++) {
+        // A shard that is gone has merged into another of the list.
+        const bool done = replies[i].response != NULL
+                              ? is_led_best(self, nodes, replies[i].response)
+                              : replies[i].err.status == STATUS_NOT_FOUND;
+        if (!done) { self->shards[kept++] = self->shards[i]; }
     }
+    self->count = kept;
+}
+
+// Returns false if the time runs out.
+static bool wait_for_shards(struct waiter *self) {
+    struct wait wait = wait_start(wait_left_ms(self->limit), POLL_MS);
+    poll_shards(self);
+    if (self->count > 0) {
+        cli_warn(self->cli, "waiting: leaders are moving to %s", self->regions);
+    }
+    while (self->count > 0 && wait_again(&wait)) {
+        poll_shards(self);
+    }
+    return self->count == 0;
 }
 
 static bool transfers_are_off(const struct session *session) {
@@ -158,16 +172,17 @@ enum cli_exit policy_wait_for_leaders(struct cli *cli, const Lightcone__V1__Keys
     struct err err = {0};
     if (transfers_are_off(cli->session)) {
         cli_warn(cli, "warning: --leaders has no effect while the `leaders` setting is off");
-    } else if (shard_walk(cli->session, keyspace->name, wait_for_shard, &self, &err) != STATUS_OK) {
+    } else if (shard_walk(cli->session, keyspace->name, add_shard, &self, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
-    } else if (self.late_shard != 0) {
+    } else if (!wait_for_shards(&self)) {
         (void)err_set(&err, STATUS_DEADLINE_EXCEEDED,
                       "the leader of shard %" PRIu64 " is not in its preferred region yet",
-                      self.late_shard);
+                      self.shards[0]);
         exit = cli_fail_err(cli, &err, "the policy is set: lightcone cluster status");
     } else if (self.fell_back) {
         cli_warn(cli, "warning: leaders stay outside %.*s until it has a healthy voter",
                  (int)strcspn(self.regions, ","), self.regions);
     }
+    mem_free(self.shards);
     return exit;
 }

@@ -3,6 +3,7 @@
 // plans, and only a run that is given this token orders anything.
 #include "api/cli/recover/recover.h"
 #include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/parallel.h"
 #include "api/toolkit/base/reason.h"
 #include "api/toolkit/base/wait.h"
 #include "api/toolkit/session/admin_json.h"
@@ -10,11 +11,12 @@
 #include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/operation.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/minmax.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-enum { SHARDS_MAX = 4096, TOKEN_SIZE = 17, PAUSE_MS = 50 };
+enum { SHARDS_MAX = 4096, TOKEN_SIZE = 17, PAUSE_MS = 50, PLANS_AT_ONCE = 8 };
 
 struct item {
     uint64_t shard;
@@ -23,6 +25,7 @@ struct item {
     struct err refusal;
     char reason[REASON_SIZE];  // of the refusal
     const char *deleted;  // the name of its keyspace, if that is deleted and no SHARD was given
+    bool is_done;         // after the confirmation
 };
 
 struct recovering {
@@ -153,6 +156,17 @@ static void ask(struct recovering *self, struct item *item) {
     }
     item->plan = CALL(self->cli->session, ShardUnsafeRecover, &request, &item->refusal,
                       .reason = item->reason);
+}
+
+// The node holds a copy of the catalog for each plan, so it gets only a few at a time.
+static void ask_for_plans(void *recovering, size_t first) {
+    struct recovering *self = recovering;
+    for (size_t i = first; i < self->count; i += PLANS_AT_ONCE) {
+        ask(self, &self->items[i]);
+    }
+}
+
+static void note_refusal(struct recovering *self, struct item *item) {
     if (item->plan != NULL) { return; }
     err_wrap(&item->refusal, "shard %" PRIu64, item->shard);
     if (self->refused == NULL && !is_dispensable(item)) { self->refused = item; }
@@ -170,12 +184,17 @@ static const struct item *find_replacer(const struct recovering *self, const str
 static void plan(struct recovering *self) {
     uint64_t token = 0;
     const size_t count = self->count;
+    parallel_for(min_u64(count, PLANS_AT_ONCE), ask_for_plans, self);
     self->count = 0;
     for (size_t i = 0; i < count; i++) {
         struct item *item = &self->items[self->count];
         *item = self->items[i];
         item->part_of = find_replacer(self, item);
-        if (item->part_of == NULL) { ask(self, item); }
+        if (item->part_of == NULL) {
+            note_refusal(self, item);
+        } else {
+            *item = (struct item){item->shard, .part_of = item->part_of, .deleted = item->deleted};
+        }
         if (is_dispensable(item)) {
             cli_warn(self->cli,
                      "skipping shard %" PRIu64 " of deleted keyspace %s: no copy survives",
@@ -210,6 +229,21 @@ static bool has_recovered(const struct recovering *self, const struct item *item
     return true;
 }
 
+static void poll_item(void *recovering, size_t index) {
+    ARENA_SCOPE;
+    const struct recovering *self = recovering;
+    struct item *item = &self->items[index];
+    item->is_done = item->is_done || item->plan == NULL || has_recovered(self, item);
+}
+
+static bool have_all_recovered(struct recovering *self) {
+    parallel_for(self->count, poll_item, self);
+    for (size_t i = 0; i < self->count; i++) {
+        if (!self->items[i].is_done) { return false; }
+    }
+    return true;
+}
+
 static enum cli_exit confirm(struct recovering *self) {
     struct cli *cli = self->cli;
     if (strcmp(args_text(&cli->args, "confirm"), self->token) != 0) {
@@ -217,17 +251,17 @@ static enum cli_exit confirm(struct recovering *self) {
                              "the token does not match the current plan",
                              "omit --confirm to review the plan again");
     }
-    for (size_t i = 0; i < self->count; i++) {
-        if (self->items[i].plan != NULL) { ask(self, &self->items[i]); }
+    for (struct item *item = self->items; item < self->items + self->count; item++) {
+        if (item->plan == NULL) { continue; }
+        ask(self, item);  // in turn, because the catalog checks each against those before it
+        note_refusal(self, item);
     }
     struct wait wait = wait_start(args_number(&cli->args, "wait-seconds"), PAUSE_MS);
-    for (size_t i = 0; i < self->count; i++) {
-        while (self->items[i].plan != NULL && !has_recovered(self, &self->items[i])) {
-            if (!wait_again(&wait)) {
-                return cli_fail_text(
-                    cli, STATUS_DEADLINE_EXCEEDED, "a surviving replica has not reported yet",
-                    "the operation continues in the background: lightcone op list");
-            }
+    while (!have_all_recovered(self)) {
+        if (!wait_again(&wait)) {
+            return cli_fail_text(cli, STATUS_DEADLINE_EXCEEDED,
+                                 "a surviving replica has not reported yet",
+                                 "the operation continues in the background: lightcone op list");
         }
     }
     return CLI_OK;

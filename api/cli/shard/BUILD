@@ -12,5 +12,6 @@ lightcone_cc_library(
         "//api/toolkit/session",
         "//dataplane/base",
         "//dataplane/hlc",
+        "//dataplane/shard",
     ],
 )

@@ -17,9 +17,9 @@
 
 // --- `shard hot --history`: request rates by key range over time.
 // Prints a node's load history as JSON, or as a table with one character per time step.
-// Invariants: one node answers for the whole cluster.
+// Invariants: one node's history covers the whole cluster, but only since that node started.
 
-enum { STEPS_MAX = 45, LEVELS = 9 };
+enum { STEPS_MAX = 45, LEVELS = 9, HISTORY_TIMEOUT_MS = 2000 };
 
 static uint64_t peak_of(const Lightcone__V1__HeatRange *range) {
     uint64_t peak = 0;
@@ -50,7 +50,8 @@ static char symbol_of(const Lightcone__V1__HeatRange *range, size_t from, size_t
     return ".123456789"[(rate * LEVELS + peak - 1) / peak];
 }
 
-static void show_history(struct cli *cli, const Lightcone__V1__HeatHistory *history) {
+static void show_history(struct cli *cli, const Lightcone__V1__HeatHistory *history,
+                         uint32_t node) {
     const size_t step = ((size_t)history->intervals + STEPS_MAX - 1) / STEPS_MAX;
     uint64_t peak = 1;
     for (size_t i = 0; i < history->n_ranges; i++) {
@@ -66,32 +67,66 @@ static void show_history(struct cli *cli, const Lightcone__V1__HeatHistory *hist
         columns_fields(columns_row(out), range,
                        "keyspace[KEYSPACE] start rates shards splits merges");
         columns_bytes(out, "START:key|-", "start", slice_make(range->start.data, range->start.len));
+        key_add_json_text(cli, out->json, "start", slice_make(range->start.data, range->start.len));
         columns_number(out, "PEAK/S:count", NULL, peak_of(range));
         columns_cell(out, "HISTORY", "%s", line);
     }
     json_t *object = json_of(history, "interval_ms intervals");
+    cli_json_u64(object, "node", node);
     cli_json_set(object, "ranges", columns_json(out));
     columns_print(out, "~KEYSPACE, ~START, >PEAK/S, HISTORY");
     columns_end(cli, object);
     if (history->n_ranges == 0) {
-        cli_note(cli, "no recent requests, splits or merges");
+        cli_note(cli, "no recent requests, splits or merges; the history covers %" PRIu64 " s",
+                 (uint64_t)history->intervals * history->interval_ms / 1000);
     } else {
         cli_note(cli, "%zu s per character, oldest first; 1 to 9: load; S: split off; M: merged",
                  step * history->interval_ms / 1000);
     }
 }
 
+static const Lightcone__V1__HeatHistory *history_of(const struct call_reply *reply) {
+    const Lightcone__V1__ShardHeatResponse *response = reply->response;
+    return response != NULL ? response->history : NULL;
+}
+
+// A node that was cut off has a long history with a hole, so intervals with requests count first.
+static uint64_t coverage_of(const Lightcone__V1__HeatHistory *history) {
+    if (history == NULL) { return 0; }
+    uint64_t busy_count = 0;
+    for (size_t i = 0; i < history->intervals; i++) {
+        bool is_busy = false;
+        for (size_t k = 0; k < history->n_ranges && !is_busy; k++) {
+            is_busy = i < history->ranges[k]->n_rates && history->ranges[k]->rates[i] > 0;
+        }
+        busy_count += is_busy;
+    }
+    return (busy_count << 32 | history->intervals) + 1;
+}
+
+// Asks every node that the cluster can reach, and shows the most complete history.
 static enum cli_exit shard_history_run(struct cli *cli,
                                        const Lightcone__V1__ShardHeatRequest *request) {
-    const enum cli_exit exit = session_connect(cli, NULL);
-    if (exit != CLI_OK) { return exit; }
-    struct err err;
-    const Lightcone__V1__ShardHeatResponse *response = CALL(cli->session, ShardHeat, request, &err);
-    if (response == NULL) {
-        return cli_fail_err(cli, &err,
-                            err.status == STATUS_NOT_FOUND ? "lightcone keyspace list" : NULL);
+    const Lightcone__V1__NodeListResponse *list = ASK(cli, NodeList, NULL, NULL);
+    if (list == NULL) { return cli->failure; }
+    struct call_reply *replies = arena_alloc(list->n_nodes + 1, sizeof(*replies));
+    size_t count = 0;
+    replies[0].err = (struct err){STATUS_UNAVAILABLE, "the node has not received the catalog yet"};
+    for (size_t i = 0; i < list->n_nodes; i++) {
+        if (list->nodes[i]->silent_ms == 0) { replies[count++].node = list->nodes[i]->id; }
     }
-    show_history(cli, response->history);
+    const uint32_t timeout_ms = (uint32_t)min_u64(cli->timeout_ms, HISTORY_TIMEOUT_MS);
+    call_each(cli->session, CALL_OF(ShardHeat, request, .timeout_ms = timeout_ms), replies, count);
+    struct call_reply *best = replies;
+    for (struct call_reply *it = replies; it < replies + count; it++) {
+        if (coverage_of(history_of(it)) > coverage_of(history_of(best))) { best = it; }
+    }
+    if (history_of(best) == NULL) {
+        return cli_fail_err(cli, &best->err,
+                            best->err.status == STATUS_NOT_FOUND ? "lightcone keyspace list"
+                                                                 : NULL);
+    }
+    show_history(cli, history_of(best), best->node);
     return CLI_OK;
 }
 
@@ -181,6 +216,7 @@ static struct columns *describe_sums(struct cli *cli, struct sums sums, bool of_
                      txn_show_keyspace(names, sum->first->keyspace_id));
         if (of_keys) {
             key_add_json(cli, out->json, "key", txn_show_user_key(sum->first->key));
+            key_add_json_text(cli, out->json, "key", txn_show_user_key(sum->first->key));
             columns_fields(out, sum->first, "key_is_cut");
             buf_reset(&key);
             key_describe(&key, txn_show_user_key(sum->first->key));

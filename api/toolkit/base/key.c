@@ -83,3 +83,26 @@ void key_add_json(const struct cli *cli, json_t *object, const char *name, struc
     }
     buf_deinit(&text);
 }
+
+static void add_readable(struct buf *out, struct slice key) {
+    if (add_tuple(out, key)) { return; }
+    const bool escapes_first = key.size > 0 && (key.data[0] == ' ' || tuple_text_opens(key));
+    if (escapes_first) {
+        text_addf(out, "\\x%02x", key.data[0]);
+        key = slice_make(key.data + 1, key.size - 1);
+    }
+    const bool escapes_last = key.size > 0 && key.data[key.size - 1] == ' ';
+    text_escape(out, slice_make(key.data, key.size - escapes_last), TEXT_LINE);
+    if (escapes_last) { text_add_string(out, "\\x20"); }
+}
+
+void key_add_json_text(const struct cli *cli, json_t *object, const char *name, struct slice key) {
+    if (!cli->tuples) { return; }
+    char member[TEXT_SIZE];
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    (void)snprintf(member, sizeof(member), "%s_text", name);
+    add_readable(&text, key);
+    cli_json_string(object, member, text_string(&text));
+    buf_deinit(&text);
+}

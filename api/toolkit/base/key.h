@@ -18,6 +18,9 @@ bool key_is_tuple(const struct cli *cli, const char *text, bool literal);
 void key_add_field(struct cli *cli, struct buf *line, struct slice key, char separator);
 void key_add_escaped(const struct cli *cli, struct buf *out, struct slice key);
 void key_add_json(const struct cli *cli, json_t *object, const char *name, struct slice key);
+// With --tuples, adds the member "NAME_text": the key as key_escape shows it, in a form that reads
+// back to the same bytes even if the spaces around it are trimmed.
+void key_add_json_text(const struct cli *cli, json_t *object, const char *name, struct slice key);
 
 // For messages and diagnostics, which need no --tuples. Appends a tuple that is not readable text
 // as a JSON array, and any other key as it is.

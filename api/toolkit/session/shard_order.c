@@ -75,6 +75,19 @@ Lightcone__V1__ShardShowResponse *shard_order_show(const struct session *session
     return CALL(session, ShardShow, &request, err);
 }
 
+struct call_reply *shard_order_show_each(const struct session *session, const uint64_t *shards,
+                                         size_t count) {
+    struct call_reply *replies = arena_alloc(count, sizeof(*replies));
+    Lightcone__V1__ShardShowRequest *requests = arena_alloc(count, sizeof(*requests));
+    for (size_t i = 0; i < count; i++) {
+        lightcone__v1__shard_show_request__init(&requests[i]);
+        requests[i].shard = shards[i];
+        replies[i].request = &requests[i].base;
+    }
+    call_each(session, CALL_OF(ShardShow, NULL, NULL), replies, count);
+    return replies;
+}
+
 // --- The outcome
 
 json_t *shard_order_json(const Lightcone__V1__Shard *shard) {

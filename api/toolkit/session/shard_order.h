@@ -8,7 +8,7 @@
 // See:        api/toolkit/session/README.md; docs/how-to/placement.md "Moving replicas"
 #pragma once
 
-#include "api/toolkit/session/session.h"
+#include "api/toolkit/session/call.h"
 #include "dataplane/shard/shard.h"
 
 struct shard_order_nodes {
@@ -46,6 +46,9 @@ void shard_order_members(const Lightcone__V1__Shard *shard, Lightcone__V1__Repli
 
 Lightcone__V1__ShardShowResponse *shard_order_show(const struct session *session, uint64_t shard,
                                                    struct err *err);
+// Asks about many shards at once. The replies belong to the arena.
+struct call_reply *shard_order_show_each(const struct session *session, const uint64_t *shards,
+                                         size_t count);
 
 struct shard_order {
     uint64_t shard;

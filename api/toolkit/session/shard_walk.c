@@ -52,12 +52,15 @@ enum status shard_walk(const struct session *session, const char *keyspace, shar
     return st;
 }
 
-static void add(void *ctx, const Lightcone__V1__Shard *shard) {
-    struct shard_walk_totals *totals = ctx;
-    totals->shards++;
-    totals->size_mib += shard->size_mib;
-    totals->commits += shard->commits_per_second;
-    totals->crossing += shard->cross_shard_per_second;
+void shard_walk_totals_add(struct shard_walk_totals *self, const Lightcone__V1__Shard *shard) {
+    self->shards++;
+    self->size_mib += shard->size_mib;
+    self->commits += shard->commits_per_second;
+    self->crossing += shard->cross_shard_per_second;
+}
+
+static void add(void *totals, const Lightcone__V1__Shard *shard) {
+    shard_walk_totals_add(totals, shard);
 }
 
 enum status shard_walk_sum(const struct session *session, const char *keyspace,

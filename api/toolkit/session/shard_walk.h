@@ -19,6 +19,7 @@ struct shard_walk_totals {
     double commits;     // per second
     double crossing;    // of those
 };
+void shard_walk_totals_add(struct shard_walk_totals *self, const Lightcone__V1__Shard *shard);
 NODISCARD enum status shard_walk_sum(const struct session *session, const char *keyspace,
                                      struct shard_walk_totals *out, struct err *err);
 // Adds "shards", "size_mib", "commits_per_second" and "cross_shard_per_second" to an object.

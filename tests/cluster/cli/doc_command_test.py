@@ -6,6 +6,7 @@ import unittest
 from cluster import Cluster
 from command_case import CommandCase
 from lightcone import pack
+from stubs import pb
 from terminal import Terminal
 
 BIG = 1234567890123456789
@@ -137,6 +138,23 @@ class FindTest(DocCase):
             terminal = Terminal({**self.environment, "NO_COLOR": "1"}, "doc", *words)
             self.addCleanup(terminal.close)
             terminal.expect(shown)
+
+
+class CollectionsTest(DocCase):
+    def put(self, keys):
+        self.node.data_service.Commit(pb.CommitRequest(keyspace=self.keyspace, mutations=[{"put": {"key": it, "value": b"{}"}} for it in keys]), timeout=30)
+
+    def test_collections_are_found_among_other_keys(self):
+        self.assertEqual(self.sh("lightcone doc collections $KS --format json | tr -d ' \n'"), b'{"collections":[],"complete":true}')
+        self.put(pack((name, kind, n)) for name, kind in (("cart", "a"), ("cart", "doc"), ("log", "entry"), ("users", "doc")) for n in range(600))
+        self.put([b"text", *(pack((f"guest{n}", 1)) for n in range(600))])
+        self.sh("lightcone doc index create $KS users by_email email:string; lightcone doc index create $KS new by_age age:integer")
+        self.sh("lightcone doc index create $KS gone by_age age:integer; lightcone doc index drop $KS gone by_age")
+        first = self.cluster.shards(self.keyspace, self.node)[0].id
+        self.sh(f"""lightcone shard split {first} --tuples '["users","doc",300]'""")
+        rows = [line.split() for line in self.sh("lightcone doc collections $KS").decode().splitlines()]
+        self.assertEqual(rows, [["COLLECTION", "INDEXES"], ["cart", "-"], ["new", "by_age"], ["users", "by_email"]])
+        self.assertIn(b'"complete": false', self.sh("lightcone doc collections $KS --steps 1 --format json", says="may be missing"))
 
 
 class IndexTest(DocCase):

@@ -65,6 +65,7 @@ def documents(site: Deployment) -> None:
     assert site.cli("doc count people users by_email").split() == ["1"]
     site.cli("doc index verify people users")
     assert [it["name"] for it in site.json("doc index list people users")["indexes"]] == ["by_email"]
+    assert [it["name"] for it in site.json("doc collections people")["collections"]] == ["users"]
     site.cli("doc index drop people users by_email")
     assert site.json("doc index list people users")["indexes"] == []
 
