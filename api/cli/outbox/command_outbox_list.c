@@ -50,24 +50,41 @@ static const Lightcone__V1__TopicTally *find_tally(
     return NULL;
 }
 
+static bool begins_keyspace(const Lightcone__V1__TopicListResponse *list, size_t index) {
+    return index == 0 ||
+           strcmp(list->topics[index]->keyspace, list->topics[index - 1]->keyspace) != 0;
+}
+
+// Counts all keyspaces at once, and returns a reply for each, in the order of the list.
+static const struct call_reply *tally_keyspaces(struct cli *cli,
+                                                const Lightcone__V1__TopicListResponse *list) {
+    struct call_reply *replies = arena_alloc(list->n_topics, sizeof(*replies));
+    size_t count = 0;
+    for (size_t i = 0; i < list->n_topics; i++) {
+        if (!begins_keyspace(list, i)) { continue; }
+        Lightcone__V1__OutboxTallyRequest *request = arena_alloc(1, sizeof(*request));
+        lightcone__v1__outbox_tally_request__init(request);
+        request->keyspace = list->topics[i]->keyspace;
+        replies[count++].request = &request->base;
+    }
+    call_each(cli->session, CALL_OF(OutboxTally, NULL, NULL), replies, count);
+    return replies;
+}
+
 static void print(struct cli *cli, const Lightcone__V1__TopicListResponse *list) {
-    const Lightcone__V1__OutboxTallyResponse *tallies = NULL;
-    struct err err = {0};
+    const struct call_reply *reply = tally_keyspaces(cli, list);
     struct columns *out = columns_create(cli);
     out->missing = "?";
     for (size_t i = 0; i < list->n_topics; i++) {
         const Lightcone__V1__Topic *topic = list->topics[i];
-        if (i == 0 || strcmp(topic->keyspace, list->topics[i - 1]->keyspace) != 0) {
-            Lightcone__V1__OutboxTallyRequest request = LIGHTCONE__V1__OUTBOX_TALLY_REQUEST__INIT;
-            request.keyspace = topic->keyspace;
-            tallies = CALL(cli->session, OutboxTally, &request, &err);
-            if (tallies == NULL) {
-                cli_warn(cli, "cannot count the pending messages in %s: %s", topic->keyspace,
-                         err.message);
-            }
+        reply += i > 0 && begins_keyspace(list, i);
+        if (reply->response == NULL && begins_keyspace(list, i)) {
+            cli_warn(cli, "cannot count the pending messages in %s: %s", topic->keyspace,
+                     reply->err.message);
         }
-        describe(columns_row(out), topic, find_tally(tallies, topic->name),
-                 tallies == NULL ? err.message : "the user may not count this topic");
+        describe(columns_row(out), topic, find_tally(reply->response, topic->name),
+                 reply->response == NULL ? reply->err.message
+                                         : "the user may not count this topic");
     }
     columns_show(out, "topics", NULL,
                  "KEYSPACE, TOPIC, >WAITING, >SIZE, >OLDEST, >DEAD, >CONSUMERS, ~KEYS");
