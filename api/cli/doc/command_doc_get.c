@@ -29,7 +29,9 @@ static enum cli_exit report(struct cli *cli, const struct lc_doc_get *get,
     const struct lc_document *document = &got->documents[0];
     if (cli->format == CLI_JSON) { print_json(cli, get->keys[0], got); }
     read_options_note(cli, cli->session, &got->result.certificate);
-    if (document->json.size == 0) { return doc_fail_missing(cli, get->keys[0], get->snapshot); }
+    if (document->json.size == 0) {
+        return doc_fail_missing(cli, get->keys[0], get->snapshot, NULL);
+    }
     if (cli->format == CLI_JSON) { return CLI_OK; }
     char text[TEXT_SIZE];
     cli_note(cli, "version %s", text_format_timestamp(document->version, text));

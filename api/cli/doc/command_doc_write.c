@@ -59,8 +59,12 @@ static enum cli_exit fail_rejected(struct cli *cli, const struct lc_doc_mutation
         {"WRONG_TYPE", "`doc index list` shows the types of the indexed fields"},
     };
     const struct slice reason = lc_result_reason(result);
+    const char *stored = write_stored_failure_hint(cli, result);
     if (slice_equal(reason, SLICE_LITERAL("NOT_FOUND"))) {
-        return doc_fail_missing(cli, mutation->key, latest);
+        return doc_fail_missing(cli, mutation->key, latest, stored);
+    }
+    if (stored != NULL) {
+        return session_fail(cli, result, arena_format("nothing was changed; %s", stored));
     }
     const char *hint = "nothing was changed";
     for (size_t i = 0; i < sizeof(hints) / sizeof(hints[0]); i++) {

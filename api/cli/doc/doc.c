@@ -80,13 +80,13 @@ const char *doc_find_twin(struct cli *cli, struct lc_doc_key key, struct lc_snap
                         args_flag(&cli->args, "literal") ? ", without --literal" : "");
 }
 
-enum cli_exit doc_fail_missing(struct cli *cli, struct lc_doc_key key,
-                               struct lc_snapshot snapshot) {
-    const char *twin = doc_find_twin(cli, key, snapshot);
+enum cli_exit doc_fail_missing(struct cli *cli, struct lc_doc_key key, struct lc_snapshot snapshot,
+                               const char *hint) {
+    if (hint == NULL) { hint = doc_find_twin(cli, key, snapshot); }
     return cli_fail_text(cli, STATUS_NOT_FOUND,
                          arena_format("collection \"%.100s\" has no document %.200s",
                                       args_operand(&cli->args, 1), doc_key_text(key)),
-                         twin != NULL ? twin : "lightcone doc find lists the existing documents");
+                         hint != NULL ? hint : "lightcone doc find lists the existing documents");
 }
 
 // --- Printing

@@ -25,7 +25,9 @@ const char *doc_key_text(struct lc_doc_key key);
 // If a document exists under a key that people confuse with this one, such as "7" for 7, returns a
 // sentence that says so. Otherwise returns NULL, also if the read fails.
 const char *doc_find_twin(struct cli *cli, struct lc_doc_key key, struct lc_snapshot snapshot);
-enum cli_exit doc_fail_missing(struct cli *cli, struct lc_doc_key key, struct lc_snapshot snapshot);
+// With a NULL `hint`, it suggests how to find the document.
+enum cli_exit doc_fail_missing(struct cli *cli, struct lc_doc_key key, struct lc_snapshot snapshot,
+                               const char *hint);
 
 // Prints a document: indented on a terminal, and otherwise on one line.
 void doc_print(struct cli *cli, struct slice json);

@@ -4,6 +4,7 @@
 #include "api/cli/kv/write.h"
 
 #include "api/client/lightcone_history.h"
+#include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/home.h"
@@ -28,6 +29,20 @@ void write_add_status_command(struct buf *out, const char *keyspace, struct slic
     }
     text_addf(out, "' %s", txn);
     buf_deinit(&text);
+}
+
+const char *write_stored_failure_hint(const struct cli *cli, const struct lc_result *result) {
+    char timestamp[TEXT_SIZE];
+    if (!args_has(&cli->args, "txn-id") || result->outcome != LC_ABORTED) { return NULL; }
+    // A stored refusal arrives as a plain error, like one that the node has not stored.
+    if (result->status == STATUS_FAILED_PRECONDITION) {
+        return "if an earlier run with this --txn-id failed in the same way, this may be its "
+               "stored outcome; a new attempt then needs a new ID";
+    }
+    if (result->status != STATUS_CONDITION_FAILED || result->timestamp == 0) { return NULL; }
+    return arena_format("this is the stored outcome of the --txn-id, from %s; to make a new "
+                        "attempt, use a new ID",
+                        text_format_timestamp(result->timestamp, timestamp));
 }
 
 static enum cli_exit unknown(struct cli *cli, const struct session *session,
@@ -166,6 +181,9 @@ static enum cli_exit refused(struct cli *cli, const struct session *session,
                              const struct write *write, const struct lc_result *result) {
     const uint64_t elsewhere = lc_result_stock_elsewhere(result);
     const char *cause = shortage(cli, session, write, result);
+    const char *stored = write_stored_failure_hint(cli, result);
+    const char *hint =
+        arena_format("nothing was changed; %s", stored != NULL ? stored : "lightcone kv get");
     struct buf message;
     buf_init(&message, TEXT_BUF_MAX);
     text_add_string(&message, cause != NULL ? cause : refusal(write));
@@ -173,8 +191,7 @@ static enum cli_exit refused(struct cli *cli, const struct session *session,
     if (elsewhere != 0) { text_addf(&message, "; other homes hold %" PRIu64, elsewhere); }
     const enum cli_exit exit =
         cli_fail(cli, &(struct cli_error){STATUS_CONDITION_FAILED, .message = text_string(&message),
-                                          .hint = "nothing was changed; lightcone kv get",
-                                          .stock_elsewhere = elsewhere});
+                                          .hint = hint, .stock_elsewhere = elsewhere});
     buf_deinit(&message);
     return exit;
 }
@@ -224,7 +241,7 @@ static enum cli_exit commit(struct cli *cli, const struct write *write, const ui
     } else if (st == STATUS_CONDITION_FAILED) {
         exit = refused(cli, cli->session, write, &reply.result);
     } else {
-        exit = session_fail(cli, &reply.result, NULL);
+        exit = session_fail(cli, &reply.result, write_stored_failure_hint(cli, &reply.result));
     }
     lc_reply_free(&reply);
     return exit;

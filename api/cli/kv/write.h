@@ -29,6 +29,11 @@ enum cli_exit write_run(struct cli *cli, struct write write);
 void write_add_status_command(struct buf *out, const char *keyspace, struct slice key,
                               const char *txn);
 
+// A failure is stored under its ID like a commit, so a retry with --txn-id can report a cause that
+// no longer holds. Returns a hint that says so, or NULL if `result` cannot be such a failure. The
+// text belongs to the arena.
+const char *write_stored_failure_hint(const struct cli *cli, const struct lc_result *result);
+
 // Options that all of them have.
 #define WRITE_OPTION_TXN_ID                                                                       \
     {                                                                                             \

@@ -5,6 +5,7 @@
 #include "api/cli/kv/write.h"
 #include "api/cli/shell/statement.h"
 #include "api/client/lightcone_history.h"
+#include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
@@ -161,7 +162,12 @@ static enum cli_exit fail(struct txn_run *self, const struct session *session,
         return session_fail(cli, result, rerun);
     }
     if (result->outcome != LC_UNKNOWN) {
-        return session_fail(cli, result, statement_hint(result, &self->written));
+        const char *cause = statement_hint(result, &self->written);
+        const char *stored = write_stored_failure_hint(cli, result);
+        if (cause == NULL || stored == NULL) {
+            return session_fail(cli, result, cause != NULL ? cause : stored);
+        }
+        return session_fail(cli, result, arena_format("%s; %s", cause, stored));
     }
     char txn[2 * LC_TXN_ID_SIZE + 1];
     struct buf hint;

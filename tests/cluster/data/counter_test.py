@@ -176,6 +176,18 @@ class CommandTest(CounterCase):
         self.sh(f"lightcone kv incr $KS a --txn-id {self.commit(add(b'a')).txn_id.hex()}", code=1, says="already used")
         self.assertEqual(self.scan()[b"a"][0], b"1")
 
+    def test_a_repeated_failure_says_that_it_is_the_outcome_of_its_id(self):
+        failures = [("kv incr $KS n -1 --min 0", "kv incr $KS n 5"), ("txn run $KS - <<<'incr z -1 min 0'", "kv incr $KS z 5"),
+                    ("kv incr $KS text", "kv delete $KS text"), ("doc update $KS users ann --set a=1", "doc put $KS users ann {}"),
+                    ("doc insert $KS users ann {}", "doc delete $KS users ann")]
+        self.sh("lightcone kv put $KS text a")
+        for number, (command, remedy) in enumerate(failures, 1):
+            self.sh(f"lightcone {command}", code=1, says=r"(?s)\A(?!.*stored outcome)")
+            self.sh(f"lightcone {command} --txn-id {number:032}", code=1, says=".")
+            self.sh(f"lightcone {remedy}")
+            self.sh(f"lightcone {command} --txn-id {number:032}", code=1, says="next: .*stored outcome.*a new ID")
+            self.sh(f"lightcone {command} --txn-id {number + 100:032}")
+
     def test_copies_and_watches_keep_the_expiry(self):
         first = json.loads(self.sh("lightcone --format json kv incr $KS a -5 --ttl 1h"))
         last = self.commit(add(b"a"), add(b"z")).timestamp
