@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Pins are stored in the shards. The list joins those of one id.
+#include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/cli.h"
 #include "api/toolkit/session/columns.h"
 #include "api/toolkit/session/retain.h"
@@ -7,6 +8,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_pin.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -44,6 +46,7 @@ static void show(struct cli *cli, const struct pins *pins) {
     struct columns *out = columns_create(cli);
     for (size_t i = 0; i < pins->count; i++) {
         columns_fields(columns_row(out), &pins->items[i].pin, RETAIN_PIN_FIELDS);
+        columns_text(out, "OWNER", NULL, retain_owner_text(&pins->items[i].pin));
         columns_number(out, "SHARDS", "shards", pins->items[i].shards);
     }
     columns_show(out, "pins", NULL, "ID, RETAINS FROM, EXPIRES, >SHARDS, ~OWNER");
@@ -63,8 +66,12 @@ static enum cli_exit release(struct cli *cli, const struct session *session,
         if (retain_release(session, id, &err) != STATUS_OK) {
             return cli_fail_err(cli, &err, NULL);
         }
-        const struct pins one = {&pins->items[i], 1};
-        show(cli, &one);
+        if (cli->format == CLI_JSON) {
+            show(cli, &(struct pins){&pins->items[i], 1});
+        } else {
+            (void)fprintf(cli->out, "released pin %016" PRIx64 " (%s)\n", id,
+                          arena_escape(slice_from_string(retain_owner_text(&pins->items[i].pin))));
+        }
         return CLI_OK;
     }
     return cli_fail_text(cli, STATUS_NOT_FOUND, "no shard has this pin",

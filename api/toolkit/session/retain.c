@@ -8,6 +8,7 @@
 #include "api/toolkit/session/fan_out.h"
 #include "api/toolkit/session/json_fields.h"
 #include "api/toolkit/session/operation.h"
+#include "dataplane/shard/shard_pin.h"
 
 #include <inttypes.h>
 
@@ -168,6 +169,14 @@ json_t *retain_json(const Lightcone__V1__ShardRetainResponse *shard) {
                           "swept_gc(sweep={gc=swept_gc:time alive_size history_size dead_size})");
 }
 
+const char *retain_owner_text(const Lightcone__V1__Pin *pin) {
+    const struct slice owner = slice_from_string(pin->owner);
+    const bool is_ledger = slice_equal(owner, SLICE_LITERAL(SHARD_FOLLOW_PIN_OWNER "ledger")) ||
+                           slice_has_prefix(owner, SLICE_LITERAL(SHARD_FOLLOW_PIN_OWNER "ledger "));
+    return is_ledger || shard_is_feed_owner(owner) ? pin->owner + strlen(SHARD_FOLLOW_PIN_OWNER)
+                                                   : pin->owner;
+}
+
 void retain_print(struct cli *cli, const Lightcone__V1__ShardRetainResponse *shard) {
     char texts[3][TEXT_SIZE];
     const uint64_t all = shard->versions_size + shard->effects_size + shard->outcomes_size;
@@ -191,7 +200,7 @@ void retain_print(struct cli *cli, const Lightcone__V1__ShardRetainResponse *sha
     for (size_t i = 0; i < shard->n_pins; i++) {
         const Lightcone__V1__Pin *pin = shard->pins[i];
         (void)fprintf(cli->out, "pin %016" PRIx64 " (%s) retains versions from %s, expires at %s\n",
-                      pin->id, pin->owner,
+                      pin->id, retain_owner_text(pin),
                       pin->at != 0 ? text_format_timestamp(pin->at, texts[0]) : "the beginning",
                       text_format_timestamp(pin->until, texts[1]));
     }

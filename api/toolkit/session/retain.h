@@ -65,5 +65,8 @@ NODISCARD enum status retain_fence(const struct session *session,
 NODISCARD enum status retain_start_history(const struct session *session, struct err *err);
 
 json_t *retain_json(const Lightcone__V1__ShardRetainResponse *shard);
-#define RETAIN_PIN_FIELDS "id:hex[ID] at:time[RETAINS FROM] until:time[EXPIRES] owner[OWNER]"
+#define RETAIN_PIN_FIELDS "id:hex[ID] at:time[RETAINS FROM] until:time[EXPIRES] owner"
+// Returns the owner as people should read it. The stored owner of a feed's or a ledger's pin begins
+// like that of a backup, because nodes recognize all followers by that prefix.
+const char *retain_owner_text(const Lightcone__V1__Pin *pin);
 void retain_print(struct cli *cli, const Lightcone__V1__ShardRetainResponse *shard);

@@ -223,7 +223,7 @@ class EventTest(LedgerCase):
 
     def test_a_lost_pin_is_a_gap_once_history_is_gone(self) -> None:
         self.once()
-        self.cli("pin", "release", self.name, self.pins()[0]["id"])
+        self.assertRegex(self.cli("pin", "release", self.name, self.pins()[0]["id"]).stdout, r"\Areleased pin \w{16} \(ledger\)\n\Z")
         since = "--since", self.book / "checkpoint"
         self.refused("pin is gone.*--since", *self.following("--once"))
         self.once(*since)

@@ -267,7 +267,9 @@ class FeedTest(TopicCase):
         sender = self.begin()
         self.reach(last)
         self.assertEqual(histories(self.events), {key: ["0", "1", "2"] for key in KEYS})
-        self.cli("pin", "release", self.name, self.pins()[0]["id"], "--force")
+        pin = self.pins()[0]["id"]
+        self.assertRegex(self.cli("pin", "list", self.name).stdout, rf"(?m)^{pin} .* 1  feed search$")
+        self.assertEqual(self.cli("pin", "release", self.name, pin, "--force").stdout, f"released pin {pin} (feed search)\n")
         self.ends(sender, 1, "position is lost: its pin expired or was released")
         shard = self.cluster.shards(self.name, self.node())[0].id
         wait(lambda: int(shard_space(shard, self.node().rpc)["gc"] or 0) > self.start, 60, "garbage collection")
