@@ -124,6 +124,11 @@ static char **keyspace_operand(struct cli *cli) {
     return NULL;
 }
 
+static bool is_home_of(const char *home, const char *keyspace) {
+    const size_t size = strlen(keyspace);
+    return strncmp(home, keyspace, size) == 0 && home[size] == '@';
+}
+
 enum cli_exit target_resolve_keyspace(struct cli *cli) {
     char **operand = keyspace_operand(cli);
     if (operand == NULL) { return CLI_OK; }
@@ -144,7 +149,8 @@ enum cli_exit target_resolve_keyspace(struct cli *cli) {
     if (is_dot) {
         mem_free(*operand);
         *operand = mem_strdup(target.keyspace);
-    } else if (strcmp(*operand, target.keyspace) != 0 && strcmp(*operand, "*") != 0) {
+    } else if (strcmp(*operand, target.keyspace) != 0 && strcmp(*operand, "*") != 0 &&
+               !is_home_of(*operand, target.keyspace)) {
         cli_warn(cli, "warning: using keyspace %.127s, although the URL names %s", *operand,
                  target.keyspace);
     }

@@ -71,6 +71,13 @@ class UrlTest(CommandCase):
         self.sh("lightcone kv put $KS a 1 --address $URL-other", says=f"using keyspace {self.keyspace}, although the URL names {self.keyspace}-other")
         self.assertEqual(self.rows(), {b"a": b"1"})
 
+    def test_a_home_of_the_keyspace_needs_no_warning(self) -> None:
+        self.sh("lightcone keyspace create $KS-carts --everywhere", says=".*")
+        home = json.loads(self.sh("lightcone kv put $KS-carts a 1 --format json"))["home"]
+        self.assertEqual(self.sh(f"lightcone kv get {home} a --address $URL-carts"), b"1")
+        self.sh(f"lightcone kv get {home} a --address $URL", says=f"using keyspace {home}, although the URL names {self.keyspace}")
+        self.sh("lightcone kv get $KS-carts a --address $URL-carts@elsewhere", says="although the URL names")
+
     def test_certificates_come_from_the_option_then_the_url_then_the_variable(self) -> None:
         cluster = self.enterContext(SecureCluster(1)).found()
         (self.folder / "a&b").symlink_to(cluster.root)
