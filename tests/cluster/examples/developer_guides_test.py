@@ -82,7 +82,7 @@ class GuideTest(unittest.TestCase):
         self.names = session.globs
 
     def follow(self, page):
-        text = (ROOT / "docs" / page).read_text().replace(":7401", f":{self.port}")
+        text = (ROOT / "docs" / page).read_text().replace(":7401", f":{self.port}").replace(":7402", f":{self.port + 1}")
         blocks = [(language, textwrap.dedent(body)) for _, language, body in BLOCK.findall(text)]
         self.assertEqual(2 * len(blocks), text.count("```"), "a block would be ignored")
         self.assertIn("console", dict(blocks))
