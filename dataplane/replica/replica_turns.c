@@ -14,7 +14,8 @@
 #define ACTIVE_NS UINT64_C(1000000000)
 
 enum { GAP_PER_BUSY = 3, QUANTUM_GAP_NS_MAX = 20000000, PAUSE_NS_MAX = 1000000000 };
-enum { BUSY_NS_MAX = 30000000 };  // older work is forgotten
+enum { BUSY_NS_MAX = 30000000 };    // older work is forgotten
+enum { BURST_NS_MAX = 250000000 };  // of a job's own small requests
 
 static bool takes_turns(const struct replica *self) {
     const struct bytes *start = self->descriptor.start;
@@ -58,13 +59,10 @@ void replica__note_active(struct replica *self) {
 void replica_note_read(struct replica *self) {
     if (!takes_turns(self)) { return; }
     replica__note_active(self);
-    tenant_of(self)->small_until_ns = self->table->turns.latest_until_ns;
-}
-
-static void note_small_commit(struct replica *self) {
-    if (!takes_turns(self)) { return; }
-    replica_note_read(self);
-    tenant_of(self)->commits_until_ns = self->table->turns.latest_until_ns;
+    struct replica_tenant *tenant = tenant_of(self);
+    const uint64_t now_ns = self->table->turns.latest_until_ns - ACTIVE_NS;
+    if (now_ns >= tenant->small_until_ns) { tenant->small_since_ns = now_ns; }
+    tenant->small_until_ns = now_ns + ACTIVE_NS;
 }
 
 bool replica_should_yield(const struct replica *self, uint64_t cost) {
@@ -76,6 +74,13 @@ bool replica_should_yield(const struct replica *self, uint64_t cost) {
 
 // --- Pauses of bulk jobs ---
 
+// A job reads when it starts, and ends each shard with a smaller commit. Other clients go on.
+static uint64_t steady_until_ns(const struct replica_tenant *tenant) {
+    return tenant->small_until_ns > tenant->small_since_ns + ACTIVE_NS + BURST_NS_MAX
+               ? tenant->small_until_ns
+               : 0;
+}
+
 bool replica_table_has_other_clients(const struct replica_table *self, uint32_t keyspace,
                                      bool job_reads) {
     const struct replica_turns *turns = &self->turns;
@@ -83,9 +88,26 @@ bool replica_table_has_other_clients(const struct replica_table *self, uint32_t 
     const struct replica_tenant *tenant = &turns->tenants[serial % REPLICA_TENANTS];
     const uint64_t others_until_ns =
         serial == turns->latest ? turns->others_until_ns : turns->latest_until_ns;
-    const uint64_t own_until_ns = job_reads ? tenant->commits_until_ns : tenant->small_until_ns;
+    const uint64_t own_until_ns = job_reads ? tenant->commits_until_ns : steady_until_ns(tenant);
     return turns->quantum != 0 &&
            env_now(self->config.env) < max_u64(others_until_ns, own_until_ns);
+}
+
+void replica_table_note_job_commit(struct replica_table *self, uint32_t keyspace,
+                                   struct txn_id txn) {
+    self->turns.tenants[shard_keyspace_serial(keyspace) % REPLICA_TENANTS].job_txn = txn;
+}
+
+void replica_note_commit(struct replica *self, struct txn_id txn, uint64_t cost) {
+    if (cost >= SHARD_BULK_COST || !takes_turns(self)) { return; }
+    struct replica_tenant *tenant = tenant_of(self);
+    if (!txn_id_equal(txn, tenant->job_txn)) {
+        tenant->commits_until_ns = replica__now(self) + ACTIVE_NS;
+    }
+}
+
+uint64_t replica_pause_gap_ns_max(uint64_t cost) {
+    return cost * QUANTUM_GAP_NS_MAX / SHARD_QUANTUM;
 }
 
 // Consecutive pauses end a multiple of the loop's work apart. So the jobs together, with any number
@@ -94,8 +116,7 @@ uint64_t replica_table_reserve_pause(struct replica_table *self, uint64_t cost) 
     struct replica_turns *turns = &self->turns;
     const uint64_t now_ns = env_now(self->config.env);
     const uint64_t busy_ns = min_u64(turns->busy_ns, BUSY_NS_MAX);
-    const uint64_t gap_ns =
-        min_u64(GAP_PER_BUSY * busy_ns, cost * QUANTUM_GAP_NS_MAX / SHARD_QUANTUM);
+    const uint64_t gap_ns = min_u64(GAP_PER_BUSY * busy_ns, replica_pause_gap_ns_max(cost));
     const uint64_t pause_ns =
         min_u64(max_u64(turns->paused_until_ns, now_ns) + gap_ns - now_ns, PAUSE_NS_MAX);
     turns->busy_ns = busy_ns - gap_ns / GAP_PER_BUSY;
@@ -123,7 +144,7 @@ void replica__ask_turn(struct replica *self, struct replica_proposal *proposal) 
     if (proposal->cost >= SHARD_BULK_COST) {
         replica__note_active(self);
     } else if (proposal->cost > 0) {
-        note_small_commit(self);
+        replica_note_read(self);
     }
     proposal->since_ns = self->used_ns;
     if (self->unadmitted == NULL && !spend(self, proposal, proposal->since_ns)) {

@@ -24,5 +24,12 @@ bool replica_should_yield(const struct replica *self, uint64_t cost);
 // itself reads, reads of its keyspace do not count.
 bool replica_table_has_other_clients(const struct replica_table *self, uint32_t keyspace,
                                      bool job_reads);
+// Announces the next commit of a job that reads. On some shards its parts may be small.
+void replica_table_note_job_commit(struct replica_table *self, uint32_t keyspace,
+                                   struct txn_id txn);
+// Notes a commit or prepare. Any other small one shows such a job that it has company.
+void replica_note_commit(struct replica *self, struct txn_id txn, uint64_t cost);
+// Returns how much a commit of this cost can add to the pauses of all jobs.
+uint64_t replica_pause_gap_ns_max(uint64_t cost);
 // Returns how many nanoseconds such a job should wait before it replaces a commit of this cost.
 uint64_t replica_table_reserve_pause(struct replica_table *self, uint64_t cost);

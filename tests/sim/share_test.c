@@ -9,6 +9,7 @@
 #include "dataplane/replica/replica_turns.h"
 #include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
+#include "txn/gateway/gateway_bulk.h"
 
 #include <stddef.h>
 #include <stdint.h>
@@ -247,6 +248,14 @@ TEST(test_a_bulk_job_pauses_only_for_other_clients) {
     assert_int_equal(admitted(GREEDY_KEY, 10, SHARD_BULK_COST), 10);
     drain();
     assert_false(replica_table_has_other_clients(table, 1, false));
+    // A job makes short bursts of small requests itself.
+    read_from(SECOND_KEY);
+    read_from(GREEDY_KEY);
+    assert_false(replica_table_has_other_clients(table, 1, false));
+    fleet_run(fleet, 1100);
+    read_from(SECOND_KEY);
+    assert_false(replica_table_has_other_clients(table, 1, false));
+    fleet_run(fleet, 500);
     read_from(SECOND_KEY);
     assert_true(replica_table_has_other_clients(table, 1, false));
     assert_false(replica_table_has_other_clients(table, 1, true));
@@ -256,6 +265,30 @@ TEST(test_a_bulk_job_pauses_only_for_other_clients) {
     assert_false(replica_table_has_other_clients(table, 1, false));
     read_from(QUIET_KEY);
     assert_true(replica_table_has_other_clients(table, 1, true));
+}
+
+TEST(test_an_index_change_does_not_pause_for_its_own_commits) {
+    struct gateway *gateway = node_core_gateway(fleet->nodes[1].core);
+    struct txn_id next = {{0}};
+    codec_store_u64(next.v, fleet->txn_count + 1);
+    gateway_note_job_commit(gateway, 1, next);
+    start_puts(SECOND_KEY, 1, 1);
+    drain();
+    assert_false(gateway_has_other_clients(gateway, 1));
+    start_puts(SECOND_KEY, 1, 1);
+    drain();
+    assert_true(gateway_has_other_clients(gateway, 1));
+}
+
+TEST(test_an_index_change_does_not_wait_behind_pauses_that_others_ignore) {
+    enum { MS = 1000000 };
+    struct replica_table *table = node_core_table(fleet->nodes[1].core);
+    for (int i = 0; i < 100; i++) {
+        replica_table_note_busy(table, 0, UINT64_C(10) * MS);
+        (void)replica_table_reserve_pause(table, SHARD_QUANTUM);
+    }
+    assert_in_range(gateway_pause_after_rows_ns(node_core_gateway(fleet->nodes[1].core), 200),
+                    10 * MS, 11 * MS);
 }
 
 TEST(test_pauses_end_a_multiple_of_the_work_apart) {

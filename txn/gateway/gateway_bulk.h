@@ -13,5 +13,7 @@
 uint64_t gateway_pause_after_commit_ns(struct gateway *self, struct slice commit);
 // Returns whether an index build or drop in this keyspace would delay other requests.
 bool gateway_has_other_clients(const struct gateway *self, uint32_t keyspace);
+// Announces such a job's next commit, so that it is not taken for another client's.
+void gateway_note_job_commit(struct gateway *self, uint32_t keyspace, struct txn_id txn);
 // Returns the pause after such a job has processed so many rows.
 uint64_t gateway_pause_after_rows_ns(struct gateway *self, uint32_t row_count);

@@ -312,6 +312,7 @@ static bool propose_writes(struct participant_exec *self, struct replica *replic
     }
     const struct trace_event event = {.what = prepare != NULL ? TRACE_PREPARE : TRACE_ONE_PHASE,
                                       .attempt = prepare != NULL ? prepare->attempt.tag : 0};
+    replica_note_commit(replica, self->proposed_txn, stamping.cost);
     if (propose_of(self, replica, stamping, event, out)) { return true; }
     participant__publish_proposal(self, replica);
     if (stamping.is_tracked && !MUTANT(MERGE_IGNORES_INFLIGHT)) {
