@@ -338,7 +338,18 @@ void miss_cache_hurry(struct miss_cache *self) {
     if (page != NULL && page->state == MISS_QUEUED) { move(self, page, MISS_QUEUED); }
 }
 
+static bool is_cached(struct miss_cache *self, enum engine_family family, struct slice key) {
+    struct buf value;
+    buf_init(&value, 1);  // a larger value is not copied
+    const enum status st = engine_get_cached(self->store, family, key, &value);
+    buf_deinit(&value);
+    return st != STATUS_NOT_CACHED;
+}
+
 void miss_cache_prefetch(struct miss_cache *self, enum engine_family family, struct slice key) {
+    // For a transaction's ID, the write buffer or a Bloom filter usually answers, at a fraction of
+    // the cost of a job.
+    if (family == ENGINE_LOCAL && is_cached(self, family, key)) { return; }
     (void)find_or_add(self, family, key, PREFETCHED_SIZE_MAX);
     miss_cache_submit(self);
 }

@@ -270,6 +270,25 @@ TEST(test_an_absent_key_is_prefetched_only_if_the_cache_cannot_tell) {
     fake_jobs_finish(&jobs);
 }
 
+// Returns whether the shard starts a job to look up the ID of a commit that may be a retry.
+static bool prefetches_id(uint64_t id, bool is_cached) {
+    const uint64_t before = jobs.accepted[JOB_URGENT];
+    const struct slice payload = fixture_commit(&f, fixture_id(id), OPS(PUT("a", "1")));
+    sim_engine_set_misses(f.engine, is_cached ? 0 : 1);
+    m->foresee(m->ctx, ONE, &(struct log_entry){.kind = LOG_ENTRY_COMMAND, .payload = payload}, 1);
+    fake_jobs_finish(&jobs);
+    return jobs.accepted[JOB_URGENT] > before;
+}
+
+TEST(test_an_id_is_prefetched_only_if_the_cache_cannot_tell) {
+    payloads[1] = bytes_copy(fixture_commit(&f, fixture_id(0), OPS(PUT("a", "1"))));
+    entries[1].payload = bytes_slice(payloads[1]);
+    make_cold();
+    (void)apply_cold(1);
+    assert_true(prefetches_id(1, false));
+    assert_false(prefetches_id(2, true));
+}
+
 TEST(test_an_entry_may_read_more_than_any_cache_holds) {
     enum { KEYS = 24 };
     static char value[1000000];
