@@ -259,7 +259,7 @@ bool participant_execute(struct participant_exec *self, const struct command_req
     self->lock.kind = PARTICIPANT_NO_LOCK;
     self->contact = HLC_ZERO;
     self->met_expired = false;
-    self->waiter.txn = (struct txn_id){{0}};
+    self->waiter.txn = self->waiter.holder = (struct txn_id){{0}};
     self->waiter.attempt = (struct txn_attempt){0};
     if (needs_confirmed_time(self)) {
         static const uint8_t barrier = COMMAND_BARRIER_CLOCK;

@@ -476,10 +476,10 @@ bool participant__read_blocked(struct participant_exec *self,
 
 // --- participant_stale.c ---
 
-// Returns true, and the answer, if the prepare has read a contended key that has changed since.
-bool participant__is_stale(const struct participant_exec *self,
-                           const struct command_prepare_view *prepare,
-                           struct command_txn_answer *out);
+// Returns true, and the answer, if the commit has read a key that has changed since. For the part
+// of a prepare, only contended keys count.
+bool participant__is_stale(const struct participant_exec *self, struct txn_id txn,
+                           struct slice commit, struct command_txn_answer *out);
 
 // --- participant_outbox.c ---
 

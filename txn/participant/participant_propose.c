@@ -487,6 +487,40 @@ static bool yields(struct participant_exec *self, const struct replica *replica)
            participant__park_for(self, POLL_NS, self->arrived_ns + YIELD_NS_MAX);
 }
 
+// A commit that has waited for a lock or claim has usually lost to its holder. Under a lease, and
+// with nothing of its ID in flight, the log could only say the same. Returns true if *out is the
+// answer.
+static bool refuses_stale(struct participant_exec *self, const struct replica *replica,
+                          struct txn_id txn, struct command_response *out) {
+    struct command_txn_answer why;
+    if (txn_id_is_zero(self->waiter.holder) || !replica_is_ready(replica) ||
+        !participant__has_lease(replica) ||
+        !participant__is_stale(self, txn, self->payload, &why) ||
+        participant__is_undecided(self, replica, txn)) {
+        return false;
+    }
+    struct codec_writer w;
+    self->rows = participant__buf_take(self->participant);
+    codec_writer_init(&w, &self->rows);
+    command_txn_answer_encode(&w, &why);
+    if (w.status != STATUS_OK) {
+        participant_recycle(self->participant, &self->rows);
+        return false;
+    }
+    MARK("participant.stale_commit");
+    struct replica_frontiers frontiers;
+    replica_frontiers(replica, &frontiers);
+    const struct replica_proposal_result result = {
+        .term = frontiers.term,
+        .index = frontiers.applied,
+        .timestamp = why.timestamp,
+        .applied = {.status = STATUS_ABORTED_RETRY, .payload = buf_slice(&self->rows)}};
+    answer_applied(self, &result, out);
+    out->certificate.method = COMMAND_METHOD_LEASE;
+    participant__unreserve(self, txn);
+    return true;
+}
+
 bool participant__exec_commit(struct participant_exec *self, struct replica *replica,
                               struct command_response *out) {
     if (yields(self, replica)) { return false; }
@@ -506,6 +540,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     if (exceeds_quota(self, replica, reader.txn, self->payload, out)) { return true; }
     if (participant__refuses_sets(self, replica, self->payload, out)) { return true; }
     if (participant__refuses_emits(self, reader.txn, self->payload, false, out)) { return true; }
+    if (refuses_stale(self, replica, reader.txn, out)) { return true; }
     if (participant__awaits_turn(self, &reader)) { return false; }
     struct lock_conflict conflict;
     if (conflicts(self, reader.txn, self->payload, &conflict)) {
@@ -680,7 +715,7 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
     if (refuses_locks(self, replica, &prepare, out)) { return true; }
     if (participant__refuses_sets(self, replica, prepare.part, out)) { return true; }
     struct command_txn_answer why;
-    if (participant__is_stale(self, &prepare, &why)) {
+    if (participant__is_stale(self, prepare.txn, prepare.part, &why)) {
         return refuse_prepare(self, replica, &prepare, &why, out);
     }
     return admit_prepare(self, replica, &prepare, out);

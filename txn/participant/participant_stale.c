@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// A prepare with a stale read can only abort. On a contended key it would first wait, holding locks
-// on other shards, and then latch the key for a round. So the leader looks for that case, as far as
-// its cache allows. The log finds all others.
+// A commit or prepare with a stale read can only abort. On a contended key, a prepare would first
+// wait, holding locks on other shards, and then latch the key for a round. A commit that has waited
+// would hold up the next claimant's read for a round. So the leader looks for those cases, as far
+// as its cache allows. The log finds all others.
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "txn/participant/participant_internal.h"
@@ -37,28 +38,28 @@ static bool may_be_retry(const struct participant_exec *self, struct txn_id txn)
            !MUTANT(RETRY_TAKEN_AS_STALE);
 }
 
-bool participant__is_stale(const struct participant_exec *self,
-                           const struct command_prepare_view *prepare,
-                           struct command_txn_answer *out) {
+bool participant__is_stale(const struct participant_exec *self, struct txn_id txn,
+                           struct slice commit, struct command_txn_answer *out) {
     struct command_commit_reader reader;
-    if (!command_commit_has_reads(prepare->part) ||
-        command_commit_open(&reader, prepare->part) != STATUS_OK) {
+    if (!command_commit_has_reads(commit) || command_commit_open(&reader, commit) != STATUS_OK) {
         return false;
     }
+    // A commit is woken when its keys have just become free.
+    const bool checks_all = self->kind == COMMAND_COMMIT;
     struct command_span read;
     uint32_t lookups_left = LOOKUPS_MAX;
     while (lookups_left > 0 && reader.reads_left > 0 &&
            command_commit_next_read(&reader, &read) == STATUS_OK) {
-        if (read.end.size > 0 || !is_contended(self, read.start)) { continue; }
+        if (read.end.size > 0 || !(checks_all || is_contended(self, read.start))) { continue; }
         lookups_left--;
         const struct hlc_ts written = last_write(self->participant, read.start);
         if (!hlc_before(reader.snapshot, written)) { continue; }
-        MARK("participant.stale_prepare");
+        if (self->kind == COMMAND_PREPARE) { MARK("participant.stale_prepare"); }
         *out = (struct command_txn_answer){.state = COMMAND_TXN_ABORTED,
                                            .reason = COMMAND_REASON_READ,
                                            .key = read.start,
                                            .timestamp = written};
-        return !may_be_retry(self, prepare->txn);
+        return !may_be_retry(self, txn);
     }
     return false;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Which entries in flight a read may pass, and which prepares the leader refuses as stale. Node 1
-// leads the shard.
+// Which entries in flight a read may pass, and which prepares and commits the leader refuses as
+// stale. Node 1 leads the shard.
 #include "dataplane/base/mark.h"
 #include "tests/lib/test.h"
 #include "tests/unit/txn/router/router_world.h"
@@ -242,4 +242,71 @@ TEST(test_stale_prepare_of_a_committed_id_goes_to_the_log) {
     const struct world_call *call = prepare(part);
     claim(100, COMMAND_CLAIM_RELEASE);
     assert_int_equal(world_answer(call).reason, COMMAND_REASON_OTHER_REQUEST);
+}
+
+static struct world_call *commit_update(uint64_t id, struct hlc_ts snapshot) {
+    const struct command_span read = {KEY("a"), SLICE_EMPTY};
+    const struct command_mutation write = {COMMAND_PUT, KEY("a"), .value = SLICE_LITERAL("y")};
+    struct world_call *call = next_call();
+    world_commit(leader, call, id, DEADLINE_MS,
+                 &(struct command_commit){.snapshot = snapshot,
+                                          .reads = &read,
+                                          .read_count = 1,
+                                          .mutations = &write,
+                                          .mutation_count = 1});
+    run();
+    return call;
+}
+
+TEST(test_stale_commit_does_not_hold_up_the_next_claimant) {
+    claim(100, COMMAND_CLAIM_TAKE);
+    const struct world_call *loser = commit_update(200, now());
+    const struct world_call *winner = commit_update(100, now());
+    assert_int_equal(loser->ended, 0);
+    hang_disks(true);
+    claim(100, COMMAND_CLAIM_RELEASE);
+    const bool has_read = read_now(KEY("a"))->ended == 1;
+    hang_disks(false);
+    assert_true(has_read);
+    assert_int_equal(mark_count("participant.stale_commit"), 1);
+    assert_int_equal(loser->status, STATUS_ABORTED_RETRY);
+    struct codec_reader r;
+    struct command_txn_answer answer;
+    codec_reader_init(&r, buf_slice(&loser->result));
+    assert_int_equal(command_txn_answer_decode(&r, &answer), STATUS_OK);
+    assert_int_equal(answer.reason, COMMAND_REASON_READ);
+    assert_true(slice_equal(answer.key, KEY("a")));
+    assert_int_equal(answer.timestamp.v, winner->certificate.timestamp.v);
+}
+
+TEST(test_commit_that_has_waited_for_an_unused_claim_succeeds) {
+    claim(100, COMMAND_CLAIM_TAKE);
+    const struct world_call *call = commit_update(200, now());
+    claim(100, COMMAND_CLAIM_RELEASE);
+    assert_int_equal(call->ended, 1);
+    assert_int_equal(call->status, STATUS_OK);
+}
+
+TEST(test_stale_commit_of_a_committed_id_gets_its_outcome) {
+    const struct hlc_ts snapshot = now();
+    const struct world_call *first = commit_update(200, snapshot);
+    claim(100, COMMAND_CLAIM_TAKE);
+    const struct world_call *retry = commit_update(200, snapshot);
+    claim(100, COMMAND_CLAIM_RELEASE);
+    assert_int_equal(retry->status, STATUS_OK);
+    assert_int_equal(retry->certificate.timestamp.v, first->certificate.timestamp.v);
+}
+
+TEST(test_stale_commit_follows_a_later_attempt_in_flight) {
+    claim(100, COMMAND_CLAIM_TAKE);
+    const struct world_call *stale = commit_update(200, now());
+    (void)commit_update(100, now());
+    hang_disks(true);
+    world_put(leader, next_call(), 200, KEY("b"), SLICE_LITERAL("z"));
+    run();
+    claim(100, COMMAND_CLAIM_RELEASE);
+    const uint32_t ended = stale->ended;
+    hang_disks(false);
+    assert_int_equal(ended, 0);
+    assert_int_equal(stale->status, STATUS_INVALID_ARGUMENT);
 }
