@@ -5,6 +5,7 @@ import concurrent.futures
 import pathlib
 import re
 import shlex
+import shutil
 import signal
 import time
 
@@ -84,6 +85,13 @@ class Kubernetes:
         if not path.exists():
             format_volume(path, group)
         return path
+
+    def reclaim_volumes(self) -> None:
+        """Deletes the volumes that have lost their claims."""
+        claimed = {it["metadata"]["uid"] for it in self.plane.objects("persistentvolumeclaims").values()}
+        for path in (self.work / "volumes").iterdir():
+            if path.name not in claimed:
+                shutil.rmtree(path)
 
     def create(self, manifest: Manifest) -> None:
         """Starts a pod. As in Kubernetes, its name is published only after it has begun to run."""

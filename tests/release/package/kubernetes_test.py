@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """docs/how-to/kubernetes.md, followed without an engine. The tests are the steps of one story, in the order of their names."""
+import json
 import pathlib
 import re
 import signal
@@ -7,13 +8,30 @@ import subprocess
 import tempfile
 import unittest
 
+import yaml
+
 import packages
+from encryption import key_id, new_key
+from file_search import files_with
 from image import Image
 from kubelet import Kubernetes
 from packages import OBSTACLE, VERSION
-from programs import PATIENCE_S, documented, run, until
+from programs import CHECKOUT, PATIENCE_S, documented, run, until
 
 ROWS = {f"{i:04}": f"value {i}" for i in range(1000)}
+
+
+def encrypted_stateful_set():
+    """Returns the copy that the guide describes."""
+    *_, manifest = yaml.safe_load_all((CHECKOUT / "deploy/kubernetes/cluster.yaml").read_text())
+    manifest["metadata"]["name"] = "lightcone-encrypted"
+    pod = manifest["spec"]["template"]
+    for labels in (manifest["spec"]["selector"]["matchLabels"], pod["metadata"]["labels"]):
+        labels["encrypted"] = "true"
+    lists = pod["spec"] | pod["spec"]["containers"][0]
+    for name, entry in re.findall(r"(?m)^\| `(\w+)` \| `(.*)` \|$", (CHECKOUT / "docs/how-to/kubernetes.md").read_text()):
+        lists[name].append(yaml.safe_load(entry))
+    return yaml.safe_dump(manifest)
 
 
 class Pods(unittest.TestCase):
@@ -48,13 +66,13 @@ class Pods(unittest.TestCase):
         self.assertEqual((self.image.config["User"], volume.st_uid, volume.st_gid), ("7400:7400", 7400, 7400))
 
     def test_2_three_confined_pods_found_a_cluster(self):
-        before, init = documented("bootstrap the cluster", "kubernetes").split("kubectl exec")
-        self.cluster.follow(before)
+        self.follow("create the certificates")
+        self.follow("start the pods")
         nodes = [self.cluster.pods[name] for name in self.cluster.members()]
         self.assertEqual([pod.probe("readinessProbe") for pod in nodes], [False] * 3)
         # The administrator's pod needs no volume, so its command may come before the nodes have names.
         self.cluster.network.publish([])
-        line, rest = init.split("\n", 1)
+        line, rest = documented("bootstrap the cluster", "kubernetes").split("kubectl exec")[1].split("\n", 1)
         with subprocess.Popen([*self.cluster.pods[line.split()[0]].enter(), *line.split(" -- ")[1].split()], stdout=subprocess.DEVNULL) as early:
             self.assertRaises(subprocess.TimeoutExpired, early.wait, 1.5)
             self.cluster.publish()
@@ -137,3 +155,28 @@ class Pods(unittest.TestCase):
         self.lightcone("node", "decommission", 1, "--wait")
         self.assertIn("3 of 3", self.lightcone("cluster", "status", "--wait-healthy"))
         self.check_rows("lightcone-0")
+
+    def test_8_the_cluster_moves_to_an_encrypted_stateful_set(self):
+        def plaintext():
+            return files_with(self.cluster.work / "volumes", ROWS["0999"])
+
+        self.assertTrue(plaintext())
+        old_ids = [it["id"] for it in json.loads(self.lightcone("--format", "json", "node", "list"))["nodes"]]
+        (self.cluster.work / "master.key").write_text(key := new_key())
+        self.follow("store the master key")
+        self.cluster.plane.apply(encrypted_stateful_set())
+        self.cluster.command("kubectl wait --for=jsonpath='{.status.readyReplicas}'=3 --timeout=3m statefulset/lightcone-encrypted")
+        for node in old_ids:
+            self.lightcone("node", "decommission", node, "--wait")
+            self.lightcone("cluster", "status", "--wait-healthy")
+        self.cluster.command("kubectl scale statefulset/lightcone --replicas=0")  # No garbage collector would delete its pods.
+        self.cluster.command("kubectl delete statefulset lightcone")
+        self.cluster.command("kubectl delete pvc data-lightcone-0 data-lightcone-1 data-lightcone-2")
+        self.cluster.reclaim_volumes()
+        self.assertRegex(self.lightcone("cluster", "status", "--wait-healthy"), rf"encrypted +3 of 3: .*{key_id(key)}")
+        self.check_rows("lightcone-encrypted-0")
+        self.assertEqual(plaintext(), [])
+
+        (self.cluster.work / "master.key").write_text(f"{(newer := new_key())}\n{key}\n")
+        self.cluster.command("kubectl create secret generic lightcone-key --from-file=master.key --dry-run=client -o yaml | kubectl replace -f -")
+        until("the rotation", lambda: re.search(rf"encrypted +3 of 3: node [\d, ]+ \(key {key_id(newer)}\)", self.lightcone("cluster", "status")))
