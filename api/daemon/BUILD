@@ -116,5 +116,5 @@ lightcone_cc_binary(
     whole_program = True,
 )
 
-# Only the amd64 tarball has it.
+# Only the release builds for amd64 have it.
 exports_files(["cxx_backport.c"])

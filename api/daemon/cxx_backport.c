@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The four functions that conda-forge's gRPC and RocksDB need and GCC 11's libstdc++ lacks.
-// The amd64 tarball's two programs cannot bundle conda-forge's libstdc++, because we cannot archive
+// The amd64 release's two programs cannot bundle conda-forge's libstdc++, because we cannot archive
 // its source as the GPL requires. This library stands in for it in the version checks of the
 // dynamic linker, which finds all other symbols in the system's. deploy/release/conda_root.py
 // compiles it, and fails if a function is missing.

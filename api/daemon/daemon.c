@@ -345,14 +345,13 @@ static enum status check_grpc(const struct daemon *self, const struct daemon_opt
         LOG_WARN(
             "daemon.grpc_vulnerable", LOG_STR("address", listen),
             LOG_STR("hint",
-                    "keep this port on a private network, or install the amd64 tarball or image"));
+                    "keep this port on a private network, or install a release build for amd64"));
         return STATUS_OK;
     }
     return err_set(
         err, STATUS_FAILED_PRECONDITION,
-        "this build's gRPC lets unauthenticated clients crash the node: install the amd64 "
-        "tarball or image, or set allow_vulnerable_grpc: true if only trusted hosts can reach "
-        "%.60s",
+        "this build's gRPC lets unauthenticated clients crash the node: install a release build "
+        "for amd64, or set allow_vulnerable_grpc: true if only trusted hosts can reach %.60s",
         listen);
 }
 

@@ -24,10 +24,6 @@ listen:
 #tls:
 #  dir: /etc/lightcone/tls
 
-# The gRPC of the Debian package and of arm64 has known vulnerabilities, so these builds serve
-# a network only with this setting. See /usr/share/doc/lightcone/how-to/install.md.
-#allow_vulnerable_grpc: true
-
 # Audit events go to the systemd journal unless you set a file.
 #audit:
 #  file: /var/log/lightcone/audit.log

@@ -79,10 +79,10 @@ def noun_table(nouns: list[Noun], name_format: str) -> str:
                   for name, summary, commands in nouns))
 
 
-def load() -> tuple[dict[str, str], list[Noun]]:
+def load(cli: pathlib.Path) -> tuple[dict[str, str], list[Noun]]:
     """Returns the sections of lightcone(1), and the nouns that it lists."""
     with tempfile.TemporaryDirectory() as folder:
-        subprocess.run([ROOT / "bazel-bin/api/cli/lightcone", "man", folder], check=True)
+        subprocess.run([cli, "man", folder], check=True)
         manuals = {f"{path.stem}(1)": sections(path) for path in pathlib.Path(folder).iterdir()}
     overview = manuals["lightcone(1)"]
     nouns = []
@@ -93,12 +93,12 @@ def load() -> tuple[dict[str, str], list[Noun]]:
 
 
 def generate() -> Pages:
-    _, nouns = load()
+    _, nouns = load(ROOT / "bazel-bin/api/cli/lightcone")
     return {"cli.md": page(SOURCE, "Commands", INTRO, noun_table(nouns, "`{0}`"))}
 
 
-def full() -> Pages:
-    overview, nouns = load()
+def full(cli: pathlib.Path) -> Pages:
+    overview, nouns = load(cli)
     index = page(
         SOURCE, "CLI reference", "These pages describe every `lightcone` command. `lightcone help COMMAND` prints the same text.",
         code("text", plain(overview["SYNOPSIS"]).strip()), "## Commands", noun_table(nouns, "[{0}]({0}.md)"),

@@ -61,6 +61,13 @@ class CondaRoot(DebianRoot):
     def library(self, name: str) -> Path:
         return file if (file := self.prefix / "lib" / name) in self.files else super().library(name)
 
+    def detach(self, files: list[Path], folder: Path) -> Path:
+        """Lets copies of conda-forge's binaries run without the prefix. Returns the library that this adds to `folder`."""
+        for file in files:
+            self.relocate(file)
+        self.backport(files, folder)
+        return folder / BACKPORT
+
     def relocate(self, file: Path) -> None:
         """Replaces the prefix in a binary's strings, as conda does. OpenSSL then finds its configuration and plugins where Debian's does."""
         prefix, plugins = bytes(self.prefix), f"/usr/lib/{self.triplet}/".encode()
@@ -77,6 +84,7 @@ class CondaRoot(DebianRoot):
             script.writelines(f"{version} {{}};\n" for version in sorted(versions))
             run("gcc", "-O2", "-shared", "-fPIC", "-s", "-o", folder / BACKPORT, source,
                 f"-Wl,-soname,{BACKPORT},--version-script={script.name},-z,defs,-z,relro,-z,now", "-l:libstdc++.so.6")
+        (folder / BACKPORT).chmod(0o644)
         wanted, defined = (set(re.findall(TOO_NEW, run("nm", "--dynamic", *group))) for group in (files, [folder / BACKPORT]))
         if wanted - defined:
             raise SystemExit(f"GCC 11's libstdc++ lacks these, so add them to {source}: {sorted(wanted - defined)}")

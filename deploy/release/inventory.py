@@ -3,17 +3,19 @@
 
 usage: inventory.py VERSION FOLDER
 """
+import io
 import json
+import subprocess
 import sys
 import tarfile
 from pathlib import Path
 
 import sbom
-from debian_root import DebianRoot, run
+from debian_root import run
 
 
 def embedded(archive: tarfile.TarFile) -> list[sbom.Json]:
-    """Returns the third-party components of a tarball, or of an image, whose first blob is its layer."""
+    """Returns the third-party components of a tarball, of a Debian package's files, or of an image, whose first blob is its layer."""
     member = next(each for each in archive if each.name.endswith(sbom.FILE) or each.name.startswith("blobs/"))
     stream = archive.extractfile(member)
     assert stream is not None
@@ -29,11 +31,12 @@ def inventory(version: str, folder: Path) -> list[sbom.Json]:
             artifacts[file]["components"] = embedded(archive)
     # Of the Debian packages, only the server's contains third-party code. The clients contain none.
     for file in folder.glob("*.deb"):
-        name, _, arch = file.stem.split("_")
+        name = file.name.split("_")[0]
         if name.endswith("-dbgsym"):
             continue
-        compiled_in = [DebianRoot(Path("/"), arch).packages[DebianRoot.ROCKSDB]] if name == "lightcone" else []
-        artifacts[file]["components"] = [sbom.describe(package, "share/doc/lightcone/copyright") for package in compiled_in]
+        if name == "lightcone":
+            with tarfile.open(fileobj=io.BytesIO(subprocess.check_output(["dpkg-deb", "--fsys-tarfile", file]))) as archive:
+                artifacts[file]["components"] = embedded(archive)
         artifacts[file]["properties"] = [{"name": "lightcone:depends", "value": run("dpkg-deb", "--field", file, "Depends").strip()}]
     return list(artifacts.values())
 

@@ -19,7 +19,10 @@ def describe_file(file: Path, name: str) -> Json:
         return {"type": "file", "name": name, "hashes": [{"alg": "SHA-256", "content": hashlib.file_digest(stream, "sha256").hexdigest()}]}
 
 
-def describe(package: Package, notice: str) -> Json:
+def record(prefix: Path, package: Package, files: list[Path]) -> Json:
+    """Copies the package's license below `prefix`, and returns its component. One without files is compiled into the programs."""
+    notice = f"{LICENSES}/{package.name}.txt"
+    (prefix / notice).write_bytes(b"\n".join(file.read_bytes() for file in package.notices))
     # These names also cover parts of the source that are not shipped, so they are only evidence.
     names = sorted({name for file in package.notices for name in re.findall(r"(?m)^License: +(\S.*)", file.read_text(errors="replace"))})
     return {
@@ -27,15 +30,8 @@ def describe(package: Package, notice: str) -> Json:
         "licenses": [{"expression": package.license} if package.license else {"license": {"name": f"See {notice}"}}],
         "evidence": {"licenses": [{"license": {"name": name}} for name in names if not package.license]},
         "properties": [{"name": f"lightcone:{package.supplier.lower()}-source", "value": package.source}],
-        "components": [],
+        "components": [describe_file(file, str(file.relative_to(prefix))) for file in files],
     }
-
-
-def record(prefix: Path, package: Package, files: list[Path]) -> Json:
-    """Copies the package's license below `prefix`, and returns its component. One without files is compiled into the programs."""
-    notice = f"{LICENSES}/{package.name}.txt"
-    (prefix / notice).write_bytes(b"\n".join(file.read_bytes() for file in package.notices))
-    return describe(package, notice) | {"components": [describe_file(file, str(file.relative_to(prefix))) for file in files]}
 
 
 def write(file: Path, version: str, components: list[Json]) -> None:

@@ -9,7 +9,7 @@ import unittest
 import installed
 import packages
 from packages import OBSTACLE, VERSION, made
-from programs import CHECKOUT, documented, run, until
+from programs import CHECKOUT, PATIENCE_S, documented, run, until
 from root import Root
 from scraper import Scraper
 from trio import ADDRESSES, HTTP_ADDRESSES, UNITS, Trio
@@ -23,14 +23,18 @@ def setUpModule():
 
 
 def last_release_package():
-    """Returns today's package with the programs of the last release."""
+    """Returns today's package with the programs of the last release, which used Debian's libraries."""
     programs = pathlib.Path(run(CHECKOUT / "tests/upgrade/former").splitlines()[-1])
     tree = packages.folder() / "last"
     run("dpkg-deb", "--raw-extract", made("lightcone_*.deb"), tree)
     for name in ("lightcone", "lightconed"):
         shutil.copy(programs / name, tree / "usr/bin")
+    shutil.rmtree(tree / "usr/lib/lightcone")
     (tree / "DEBIAN/md5sums").unlink()
-    run("sed", "-i", f"s/^Version: .*/Version: {LAST_RELEASE}/", tree / "DEBIAN/control")
+    (tree.parent / "debian").mkdir()
+    (tree.parent / "debian/control").touch()
+    (depends,) = re.findall("shlibs:Depends=(.*)", run("dpkg-shlibdeps", "-O", *tree.glob("usr/bin/*"), cwd=tree.parent))
+    run("sed", "-i", f"s/^Version: .*/Version: {LAST_RELEASE}/; s/^Depends: .*/Depends: adduser, {depends}/", tree / "DEBIAN/control")
     run("dpkg-deb", "-Znone", "--build", tree, packages.folder() / "last.deb")
     return packages.folder() / "last.deb"
 
@@ -99,6 +103,32 @@ class Install(InRoot):
         self.root.run("sh", "-c", "systemctl daemon-reload && systemctl start lightcone")
         self.root.run("sh", "-e", "-c", documented("a cluster of this one node"))
         self.assertEqual(self.root.run("lightcone", "kv", "get", "users", "42").strip(), "Ada")
+
+    def test_2_a_node_with_tls_serves_a_network_by_default(self):
+        address, unit, config = "10.76.0.1", "lightcone@network", self.root.path / "etc/lightcone/node-network.yaml"
+        run("nsenter", f"--target={self.root.pid}", "--net", "ip", "address", "add", address, "dev", "lo")
+        for line in ("ca test", "node n1", "client root"):
+            self.root.run("lightcone", "cert", *line.split(), "--dir", "network")
+        self.root.run("sh", "-c", "install -D -m 640 -g lightcone -t /etc/lightcone/tls/network network/n1/*")
+        self.addCleanup(shutil.rmtree, self.root.path / "etc/lightcone/tls/network")
+        config.write_text(f"data_dir: /var/lib/lightcone-nodes/network\ntls.dir: /etc/lightcone/tls/network\n"
+                          f"listen: {{peer: '{address}:7400', rpc: '{address}:7401'}}\n")
+        self.addCleanup(config.unlink)
+        self.root.run("systemctl", "start", unit)
+        self.addCleanup(self.root.run, "systemctl", "stop", unit)
+        cli = ("lightcone", "--address", f"{address}:7401", "--certs", "network/root", "--timeout", f"{PATIENCE_S}s")
+        for line in ("cluster init", "keyspace create users", "kv put users 42 Ada"):
+            self.root.run(*cli, *line.split())
+        self.assertEqual(self.root.run(*cli, "kv", "get", "users", "42"), "Ada")
+        self.assertNotRegex(self.root.run("journalctl", f"--unit={unit}"), r"daemon\.(grpc_vulnerable|unprotected)")
+
+    def test_2_the_programs_load_the_bundled_grpc_and_debians_copyleft_libraries(self):
+        for program in ("lightcone", "lightconed"):
+            loaded = self.root.run("ldd", "-r", f"/usr/bin/{program}")
+            self.assertNotRegex(loaded, "undefined symbol|not found|no version information")
+            self.assertRegex(loaded, r"=> \S*/lib/lightcone/libgrpc\.so")
+            self.assertRegex(loaded, r"=> \S*-linux-gnu/libgnutls\.so")
+        self.assertNotIn("/lib/lightcone/", self.root.run("ldconfig", "--print-cache"))
 
     def test_2_the_backup_unit_saves_every_commit_until_it_is_stopped(self):
         self.root.run("systemctl", "start", "lightcone-backup@users")

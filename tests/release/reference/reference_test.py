@@ -19,7 +19,7 @@ import python_api  # noqa: E402
 import signposts  # noqa: E402
 import typescript_api  # noqa: E402
 from client_api import Call, Field  # noqa: E402
-from page_kit import MARK  # noqa: E402
+from page_kit import MARK, ROOT  # noqa: E402
 
 
 class ReferenceTest(unittest.TestCase):
@@ -29,7 +29,7 @@ class ReferenceTest(unittest.TestCase):
     def test_the_packaged_pages_have_working_links_and_the_usual_terms(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copytree(all_pages.FOLDER, folder, dirs_exist_ok=True)
-        packaged_pages.write(folder)
+        packaged_pages.write(ROOT / "bazel-bin/api/cli/lightcone", folder)
         pages = list(folder.glob("*/*.md"))
         self.assertEqual({page.parent.name for page in pages}, {"cli", "grpc"})
         for page in pages:
