@@ -8,6 +8,7 @@ from programs import documented, until
 from routine_steps import replace
 
 KEY, VALUE = "vault/planted-key-5c41e9", "planted-value-b70a23"
+WRITABLE = ("var/lib/lightcone", "var/lib/lightcone-nodes", "var/log/lightcone", "var/tmp", "tmp")
 
 
 def follow_guide(site: Deployment, on_operator: str) -> None:
@@ -34,7 +35,9 @@ def no_plaintext(site: Deployment) -> None:
     wait_for_first_key(site)
     for node in site.nodes:
         assert not has_plaintext(node), files_with(node.data, KEY, VALUE)
-        assert not files_with(node.host.path / "var/log/lightcone", VALUE) and VALUE not in site.journal(node.unit)
+        assert VALUE not in site.journal(node.unit)
+    # The units can write nowhere else.
+    assert not (found := [file for host in site.hosts for name in WRITABLE for file in files_with(host.path / name, VALUE)]), found
 
 
 def conversion(site: Deployment) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""All four kinds of job under the package's unit, with MinIO and a webhook receiver. They run through the steps in between."""
+"""All four kinds of job under the package's unit and the runner role, with MinIO and a webhook receiver. They run through the steps in between."""
 import os
 import signal
 import time
@@ -49,13 +49,16 @@ def start(site: Deployment) -> None:
     site.shell("cat >s3.conf", "".join(f"{name}={value}\n" for name, value in site.minio.settings("/etc/lightcone/jobs/minio.crt").items()))
     site.shell(f"""echo {SECRET} >hook.secret; head -c 32 /dev/urandom | base64 >backup.key; lightcone ledger keygen example.com/jobs --out shop
         install -D -m 640 -g lightcone -t /etc/lightcone/jobs minio.crt s3.conf hook.secret backup.key shop.key
-        cp /etc/lightcone/backup.env /etc/lightcone/jobs.env; cp /lib/systemd/system/{RUNNERS[0]}.service /etc/systemd/system/{RUNNERS[1]}.service
+        cp /lib/systemd/system/{RUNNERS[0]}.service /etc/systemd/system/{RUNNERS[1]}.service
         systemctl daemon-reload; lightcone outbox topics create shop hooks""")
+    site.shell("cat >/etc/lightcone/jobs.env", f"LIGHTCONE_ADDRESS={site.addresses}\nLIGHTCONE_CERTS=/etc/lightcone/tls/jobs\n")
+    site.cli("grant add jobs runner")
     site.start(*RUNNERS)
     for kind, options in JOBS.items():
         site.cli(f"job create {kind} {kind} {options.format(url=site.receiver.url)}")
     until("the first backup", lambda: int(listed(site)["backup"].get("position", 0)))
     catch_up(site)
+    assert "may not write" in site.cli("kv put shop tickets 0 --certs certs/jobs", code=1)
     site.cli("job pause feed")
     site.shows("job show feed", "state +paused")
     site.shows("cluster status", "job feed is paused")

@@ -15,7 +15,7 @@ from page import Reader, Step
 from programs import CHECKOUT, PATIENCE_S, documented, until
 from sign_on import CERTS, GROUP, TOKEN
 
-USERS = "root app backup oncall"
+USERS = "root app backup jobs oncall"
 
 
 def guide(site: Deployment, host: Host, block: str) -> str:
@@ -33,7 +33,8 @@ def follow_guide(site: Deployment, host: Host, block: str) -> None:
 
 
 def install_certificates(site: Deployment) -> None:
-    site.shell("install -D -m 640 -g lightcone -t /etc/lightcone/tls/backup certs/backup/*")
+    for user in ("backup", "jobs"):
+        site.shell(f"install -D -m 640 -g lightcone -t /etc/lightcone/tls/{user} certs/{user}/*")
     for host in site.hosts:
         shutil.copytree(site.folder / "certs" / host.name, host.path / "srv/certs", dirs_exist_ok=True)
         host.run("sh", "-c", "install -m 640 -g lightcone certs/* /etc/lightcone/tls")
@@ -67,8 +68,7 @@ def deploy(site: Deployment) -> None:
         site.cli(f"cert node {host.name} --host {host.address}")
         (host.path / "etc/lightcone/node.yaml").write_text(
             guide(site, host, "/etc/lightcone/node.yaml") + f"listen.etcd: {host.nodes[0].etcd}\nregion: {host.region}\nzone: {host.region}-a\n"
-            "sso.file: /etc/lightcone/sso/providers.yaml\n"
-            "allow_vulnerable_grpc: true\n")  # the Debian package has Debian's gRPC
+            "sso.file: /etc/lightcone/sso/providers.yaml\n")
     install_certificates(site)
     site.shell("cat >/etc/lightcone/backup.env", f"LIGHTCONE_ADDRESS={site.addresses}\nLIGHTCONE_CERTS=/etc/lightcone/tls/backup\n")
     # The units let a forbidden system call fail quietly. On one node it is fatal, so that the test notices it.
@@ -94,7 +94,7 @@ def sandbox(site: Deployment) -> None:
     for unit in (FOLLOWER, *(it.unit for it in site.nodes)):
         status = site.locate(unit)[0].run("cat", f"/proc/{site.state(unit, 'MainPID')}/status")
         assert re.search(r"(?s)CapBnd:\t0+\n.*NoNewPrivs:\t1\nSeccomp:\t2", status), status
-        assert "event=daemon.unprotected" not in site.journal(unit)
+        assert not re.search(r"event=daemon\.(unprotected|grpc_vulnerable)", site.journal(unit))
 
 
 class Checklist(Reader):
