@@ -229,9 +229,8 @@ def diagnostics(site: Deployment) -> None:
     with tarfile.open(site.folder / "bundle.tar.gz") as archive:
         manifest = archive.extractfile(next(it for it in archive if it.name.endswith("/manifest.json")))
         assert manifest and json.load(manifest)["missing"] == []
-    for node in site.nodes:
-        (site.folder / f"{node.name}.log").write_text(site.journal(node.unit, "--output=short"))
-    assert site.cli("logs merge n?-?.log").count("event=node.core.started") == site.shell("cat n?-?.log").count("event=node.core.started") >= 6
+    files = site.save_journals(site.nodes)
+    assert site.cli(f"logs merge {files}").count("event=node.core.started") == site.shell(f"cat {files}").count("event=node.core.started") >= 6
 
 
 def every_command_has_run(site: Deployment) -> None:

@@ -116,6 +116,12 @@ class Deployment:
         root, name = self.locate(unit)
         return root.run("journalctl", "--quiet", "--all", "--output=cat", f"--unit={name}", *options)
 
+    def save_journals(self, nodes: list[Node]) -> str:
+        """Copies their journals to the operator's machine, and returns the names of the files."""
+        for node in nodes:
+            (self.folder / f"{node.name}.log").write_text(self.journal(node.unit, "--output=short"))
+        return " ".join(f"{it.name}.log" for it in nodes)
+
     def supervise(self, *units: str) -> None:
         for unit in units:
             self.invocations[unit] = self.state(unit, "InvocationID")

@@ -74,7 +74,8 @@ def region_outage(site: Deployment) -> None:
     until("the end of NodeDown", lambda: not alerts())
     site.shows("kv count carts@eu", "^2$")
     assert [bool(it.get("merge")) for it in site.json("shard list carts@eu")["shards"]] == [False, False]
-    report = site.shows(f"report --from {began}", "Replicas had converged").string
+    # An encrypted node keeps its recent log only in memory, so the report needs the journals of those that lost power.
+    report = site.shows(f"report --live {site.save_journals(nodes_of(lost))} --from {began}", "Replicas had converged").string
     assert re.search("Region eu was .*down", report), report
     site.cli("keyspace alter shop --leaders any")
 
