@@ -145,16 +145,23 @@ static void print_members(struct cli *cli, const Lightcone__V1__Shard *shard, bo
 
 // --- Waiting
 
-static bool is_reached(const Lightcone__V1__Shard *shard, const struct shard_order *order) {
+// The controller may already have added a read replica, so a new learner is no mismatch.
+static bool is_reached(const Lightcone__V1__Shard *shard, const Lightcone__V1__Shard *since,
+                       const struct shard_order *order) {
     if (order == NULL) { return true; }
-    if (shard->n_replicas != order->voters.count + order->learners.count) { return false; }
+    struct shard_order_nodes former;
+    shard_order_members(since, LIGHTCONE__V1__REPLICA_ROLE__REPLICA_ROLE_LEARNER, &former);
+    size_t requested = 0;
     for (size_t i = 0; i < shard->n_replicas; i++) {
+        const uint32_t node = shard->replicas[i]->node;
         bool votes = shard->replicas[i]->role == LIGHTCONE__V1__REPLICA_ROLE__REPLICA_ROLE_VOTER;
-        if (!shard_order_has(votes ? &order->voters : &order->learners, shard->replicas[i]->node)) {
+        if (shard_order_has(votes ? &order->voters : &order->learners, node)) {
+            requested++;
+        } else if (votes || shard_order_has(&former, node)) {
             return false;
         }
     }
-    return true;
+    return requested == order->voters.count + order->learners.count;
 }
 
 static void tell_step(struct cli *cli, const Lightcone__V1__ShardMembers *members, char *told,
@@ -179,7 +186,7 @@ enum cli_exit shard_order_wait(struct cli *cli, const Lightcone__V1__Shard *sinc
         if (show == NULL) { continue; }
         tell_step(cli, show->members, told, sizeof(told));
         if (show->shard->n_targets > 0 || show->shard->version < since->version) { continue; }
-        if (!is_reached(show->shard, order)) {
+        if (!is_reached(show->shard, since, order)) {
             return cli_fail_text(
                 cli, STATUS_FAILED_PRECONDITION,
                 "the operation finished with different members than requested",
