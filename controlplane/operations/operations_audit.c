@@ -4,9 +4,8 @@
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
 
-// Returns whether a member other than a read replica is outside the allowed regions.
-static bool violates_regions(const struct operations_view *view,
-                             const struct shard_descriptor *shard) {
+bool operations__violates_regions(const struct operations_view *view,
+                                  const struct shard_descriptor *shard) {
     const struct catalog_keyspace *keyspace = operations__keyspace(view->operations, shard);
     if (keyspace == NULL || keyspace->policy.allowed[0] == '\0') { return false; }
     const uint64_t members =
@@ -54,7 +53,7 @@ void operations_audit(const struct operations *self, uint32_t begin, uint32_t en
             audit->at_risk.keyspace = keyspace->id;
             audit->at_risk_in = critical->id;
         }
-        if (violates_regions(view, shard)) {
+        if (operations__violates_regions(view, shard)) {
             audit->regions.count++;
             audit->regions.keyspace = keyspace->id;
         }

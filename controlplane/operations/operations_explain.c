@@ -277,12 +277,14 @@ static void explain_keyspace_facts(const struct operations_view *view,
     if (catalog_keyspace_is_deleted(keyspace)) { return; }
     operations_check_voters(self, keyspace, to);
     uint32_t exposed = 0;
+    uint32_t outside = 0;
     const struct catalog_node *critical = NULL;
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
         char text[OPERATIONS_TEXT_SIZE];
         if (operations__keyspace(self, shard) != keyspace) { continue; }
         if (critical == NULL) { critical = operations__critical_region(view, shard); }
+        outside += operations__violates_regions(view, shard);
         if (operations__describe_exposure(view, shard, text) && exposed++ == 0) {
             to->fact(to->ctx, text);
         }
@@ -294,6 +296,10 @@ static void explain_keyspace_facts(const struct operations_view *view,
     if (exposed > 1) {
         operations__say(to->fact, to->ctx, "%" PRIu32 " %s the survival goal", exposed,
                         exposed == 1 ? "shard violates" : "shards violate");
+    }
+    if (outside > 0) {
+        operations__say(to->fact, to->ctx, "%" PRIu32 " %s a replica outside --regions", outside,
+                        outside == 1 ? "shard has" : "shards have");
     }
     operations_check_policy(self, keyspace, to);
 }

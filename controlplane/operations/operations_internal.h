@@ -382,6 +382,9 @@ const struct catalog_node *operations__critical_region(const struct operations_v
 // Returns the keyspace with the widest explicit survival goal, which the catalog has to meet
 // too; NULL if there is none.
 const struct catalog_keyspace *operations__strictest(const struct catalog *catalog);
+// Returns whether a member other than a read replica is outside the allowed regions.
+bool operations__violates_regions(const struct operations_view *view,
+                                  const struct shard_descriptor *shard);
 // Returns whether the shard's voters violate a survival goal other than `auto`.
 bool operations__violates_goal(const struct operations_view *view,
                                const struct shard_descriptor *shard);

@@ -71,6 +71,15 @@ class ReadReplicasTest(unittest.TestCase):
         self.assertNotIn(", read regions", self.cli("keyspace", "alter", "t", "--read-regions", "none", "--wait"))
         self.assertEqual(self.learners(), [])
 
+    def test_a_voter_is_moved_to_the_read_region_and_back(self) -> None:
+        shard = self.shards()[0].id
+        home = [number for number, node in self.nodes.items() if node in self.home]
+        far = next(number for number, node in self.nodes.items() if node in self.far and number not in self.learners())
+        self.cli("shard", "place", shard, "--voters", ",".join(map(str, [*home[:2], far])), "--wait")
+        self.assertIn("1 shard has a replica outside --regions", self.cli("keyspace", "show", "t"))
+        self.cli("shard", "move", shard, "--from", far, "--to", home[2], "--wait")
+        self.assertNotIn("outside --regions", self.cli("keyspace", "show", "t"))
+
     def test_an_isolated_region_serves_reads_up_to_the_maximum_age(self) -> None:
         learner = self.nodes[self.learners()[0]]
         self.wait_for_follower_reads(learner)
