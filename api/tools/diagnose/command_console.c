@@ -29,22 +29,27 @@ enum {
 // Only commands that change nothing belong here.
 #define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 static const struct console_source sources[] = {
-    {"about", 0, NULL},
-    {"status", 0, WORDS("cluster", "status")},
-    {"nodes", 0, WORDS("node", "list")},
-    {"node", UINT32_MAX, WORDS("node", "show")},
-    {"clocks", 0, WORDS("node", "skew")},
-    {"keyspaces", 0, WORDS("keyspace", "list", "--sizes")},
-    {"homes", 0, WORDS("keyspace", "list", "--lag")},
-    {"shards", 0, WORDS("shard", "list", "--tuples")},
-    {"shard", UINT64_MAX - 1, WORDS("shard", "show", "--frontiers")},
-    {"worst", 0, WORDS("shard", "list", "--worst", "--limit=100000")},
-    {"hot", 0, WORDS("shard", "hot", "--limit=100000", "--tuples")},
-    {"heat", 0, WORDS("shard", "hot", "--history", "--tuples")},
-    {"operations", 0, WORDS("op", "list")},
-    {"outbox", 0, WORDS("outbox", "topics", "list")},
-    {"jobs", 0, WORDS("job", "list")},
-    {NULL, 0, NULL},
+    {.name = "about"},
+    {"status", .what = WORDS("cluster", "status")},
+    {"nodes", .what = WORDS("node", "list")},
+    {"node", UINT32_MAX, .what = WORDS("node", "show")},
+    {"clocks", .what = WORDS("node", "skew")},
+    {"keyspaces", .what = WORDS("keyspace", "list", "--sizes")},
+    {"homes", .what = WORDS("keyspace", "list", "--lag")},
+    {"shards", .what = WORDS("shard", "list", "--tuples")},
+    {"locate", .what = WORDS("shard", "list", "--tuples"), .takes_keyspace = true,
+     .takes_key = true},
+    {"shard", UINT64_MAX - 1, .what = WORDS("shard", "show", "--frontiers")},
+    {"worst", .what = WORDS("shard", "list", "--worst", "--limit=100000")},
+    {"hot", .what = WORDS("shard", "hot", "--limit=100000", "--tuples")},
+    {"heat", .what = WORDS("shard", "hot", "--history", "--tuples")},
+    {"keyspace-heat", .what = WORDS("shard", "hot", "--history", "--tuples"),
+     .takes_keyspace = true},
+    {"collections", .what = WORDS("doc", "collections"), .takes_keyspace = true},
+    {"operations", .what = WORDS("op", "list")},
+    {"outbox", .what = WORDS("outbox", "topics", "list")},
+    {"jobs", .what = WORDS("job", "list")},
+    {.name = NULL},
 };
 
 // Does not change while the console runs.
@@ -78,15 +83,21 @@ static enum status wait_for(const struct asking *self, pid_t pid, struct err *er
     return err_set(err, STATUS_IO, "the command exited with code %d", WEXITSTATUS(how));
 }
 
-static enum status run_source(const struct asking *self, const char *const *command,
-                              uint64_t number, const int outputs[2], struct err *err) {
+// The browser's text is either attached to its option or follows "--", so it is never an option.
+static enum status run_source(const struct asking *self, const struct console_request *request,
+                              const int outputs[2], struct err *err) {
     pid_t pid = 0;
     const char *words[WORDS_MAX] = {"--format=json"};
     size_t count = 1;
-    while (*command != NULL) {
-        words[count++] = *command++;
+    for (const char *const *word = request->source->what; *word != NULL; word++) {
+        words[count++] = *word;
     }
-    if (number != 0) { words[count] = arena_format("%" PRIu64, number); }
+    if (request->key != NULL) { words[count++] = arena_format("--key=%s", request->key); }
+    if (request->number != 0) { words[count++] = arena_format("%" PRIu64, request->number); }
+    if (request->keyspace != NULL) {
+        words[count++] = "--";
+        words[count] = request->keyspace;
+    }
     const struct session_spawn order = {words, .timeout_ms = self->timeout_ms,
                                         .outputs = {outputs[0], outputs[1]}};
     if (outputs[0] < 0 || outputs[1] < 0) {
@@ -130,17 +141,16 @@ static void add_json(struct buf *body, json_t *value) {
     json_decref(value);
 }
 
-static bool read_source(void *ctx, const struct console_source *source, uint64_t number,
-                        struct buf *body) {
+static bool read_source(void *ctx, const struct console_request *request, struct buf *body) {
     ARENA_SCOPE;
     const struct asking *self = ctx;
-    if (source->what == NULL) {
+    if (request->source->what == NULL) {
         add_json(body, json_pack("{s:s?}", "addresses", session_address_list(&self->addresses)));
         return true;
     }
     const int outputs[2] = {memfd_create("out", MFD_CLOEXEC), memfd_create("err", MFD_CLOEXEC)};
     struct err err = {0};
-    enum status st = run_source(self, source->what, number, outputs, &err);
+    enum status st = run_source(self, request, outputs, &err);
     if (st == STATUS_OK) { st = read_output(outputs[0], body, &err); }
     if (st != STATUS_OK) {
         json_t *reported = reported_error(outputs[1]);

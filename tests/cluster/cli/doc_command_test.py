@@ -142,7 +142,8 @@ class FindTest(DocCase):
 
 class CollectionsTest(DocCase):
     def put(self, keys):
-        self.node.data_service.Commit(pb.CommitRequest(keyspace=self.keyspace, mutations=[{"put": {"key": it, "value": b"{}"}} for it in keys]), timeout=30)
+        mutations = [{"put": {"key": it, "value": b"{}"}} for it in keys]
+        self.node.data_service.Commit(pb.CommitRequest(keyspace=self.keyspace, mutations=mutations), timeout=30)
 
     def test_collections_are_found_among_other_keys(self):
         self.assertEqual(self.sh("lightcone doc collections $KS --format json | tr -d ' \n'"), b'{"collections":[],"complete":true}')

@@ -14,7 +14,7 @@ cluster_suite(
     },
     full = ["page_test"],
     shards = {
-        "page_test": 2,
+        "page_test": 4,
     },
     slow = {
         "server_test": ["SignOnTest"],

@@ -6,7 +6,9 @@ import re
 import socket
 import subprocess
 import tempfile
+import time
 import unittest
+from typing import Any
 
 import grpc
 
@@ -42,12 +44,29 @@ class PageCase(unittest.TestCase):
         return requests
 
 
+def development_cluster(case: unittest.TestCase, *words: str) -> tuple[list[str], Any]:
+    """Returns the addresses of three new nodes, and a function that runs a command against them."""
+    port = dev_port()
+    addresses = [f"127.0.0.1:{port + i}" for i in range(3)]
+    environment = {"LIGHTCONE_DEV_DIR": case.enterContext(tempfile.TemporaryDirectory()), "LIGHTCONED": str(LIGHTCONED)}
+
+    def run(*more: str, stdin: str | None = None) -> str:
+        done = subprocess.run([LIGHTCONE, *more], env=environment, input=stdin, capture_output=True, text=True, timeout=180, check=False)
+        case.assertEqual(done.returncode, 0, (more, done.stderr))
+        return done.stdout
+    case.addCleanup(run, "dev", "down")
+    run("dev", "up", "--port", str(port), *words)
+    return addresses, run
+
+
 class HomesTest(PageCase):
     def test_the_page_shows_replication_lag(self) -> None:
         cluster = self.enterContext(Cluster(3)).found()
         cli("keyspace", "create", "carts", "--everywhere", address=cluster.addresses)
         self.open(cluster.nodes[0].rpc)
         browser.shows('[data-home="carts@region1"]', r"serving\W+[\d.]+ m?s\W+[\d.]+ m?s")
+        browser.type("#find", "carts a")  # Regression: the bare name found nothing.
+        browser.shows("[data-shard] td:nth-child(2)", r"\Acarts@region\d\ncarts@region\d\ncarts@region\d\Z")
         cluster.nodes[2].kill()
         browser.shows('[data-home="carts@region3"]', "unreachable")
         browser.shows('[data-home="carts@region1"]', "disconnected")
@@ -124,7 +143,6 @@ class DevelopmentClusterTest(PageCase):
                 browser.shows("#hot tbody tr", r"(?m)^\d+ bench all keys [1-9][\d. ]* [1-9]")
                 browser.shows("#latency", r"read p50 [\d.]+ m?s read p99 [\d.]+ m?s commit p50 [\d.]+ m?s commit p99 [\d.]+ m?s")
                 browser.shows("#hot .key", r"\S")
-                browser.shows("#slow tbody tr", r"bench \d [\d.]+ m?s")
                 browser.shows(".figures", r"Requests/s [1-9].* Outbox backlog 25")
                 browser.shows("[data-topic=mail]", r"^shop mail 25 [\d.]+ m?s .* 0 none 25 ready$")
                 browser.click("#hot [data-find]")
@@ -260,11 +278,7 @@ class OtherClustersTest(PageCase):
             wait(lambda: browser.texts("[data-shard] td:nth-child(3)") == [start], 30, f"the shard of {key}")
 
     def test_regions_on_one_machine_are_no_fault(self) -> None:
-        port = dev_port()
-        environment = {"LIGHTCONE_DEV_DIR": self.enterContext(tempfile.TemporaryDirectory()), "LIGHTCONED": LIGHTCONED}
-        self.addCleanup(subprocess.run, [LIGHTCONE, "dev", "down"], env=environment, capture_output=True, check=True)
-        subprocess.run([LIGHTCONE, "dev", "up", "--port", str(port)], env=environment, capture_output=True, check=True)
-        self.open(f"127.0.0.1:{port}")
+        self.open(development_cluster(self)[0][0])
         browser.shows("#regions", "(?s)(same machine.*){3}")
 
     def test_a_keyspace_with_too_few_voters_says_so(self) -> None:
@@ -277,7 +291,7 @@ class OtherClustersTest(PageCase):
         cluster = self.enterContext(Cluster(1)).found()
         cli("job", "create", "backup", "nightly", "--all", "--to", "/backups", address=cluster.addresses)
         self.open(cluster.addresses)
-        browser.shows("[data-job=nightly]", r"backup\W+all\W+waiting .*no runner")
+        browser.shows("[data-job=nightly]", r"backup \(all\) /backups waiting .*no runner")
         browser.photograph("jobs")
 
     def test_a_keyspace_shows_its_cross_shard_commits(self) -> None:
@@ -345,6 +359,7 @@ class OtherClustersTest(PageCase):
         browser.shows(".verdict", "^Permission denied .*ada.* operator")
         browser.shows("#nodes", "Permission denied: .*ada")
         browser.shows("#heat", "Permission denied: .*ada")
+        browser.shows("#jobs", "Permission denied: .*ada")  # Regression: the panel hid the failure.
         self.assertEqual(browser.texts(".figures"), [])
         browser.photograph("refused")
         cli("--certs", str(cluster.root), "grant", "add", "ada", "operator", address=cluster.addresses)
@@ -357,6 +372,8 @@ class OtherClustersTest(PageCase):
         browser.shows("#hot", "No requests|Reads/s")
         browser.shows("#operations", "No operations in progress")
         self.assertEqual(browser.texts(".notice"), [])
+        browser.click("[data-keyspace=shop] button")
+        browser.shows("#keyspaces .detail", "Permission denied: .*ada")
 
     def test_the_browser_refuses_markup_and_other_origins_and_pause_stops_the_questions(self):
         elsewhere = self.enterContext(socket.create_server(("127.0.0.1", 0)))
@@ -367,6 +384,9 @@ class OtherClustersTest(PageCase):
         self.assert_kept_to_itself()
         age = int(browser.shows("#updated", r"(\d+) s ago")[1])
         wait(lambda: int(browser.shows("#updated", r"(\d+) s ago")[1]) >= age + 3, 60, "three more seconds of pause")
+        # Regression: after 14 s, the banner said "No recent response".
+        browser.value("(now => { Date.now = () => now() + 60000; })(Date.now)")
+        browser.shows(".verdict", r"^Healthy Paused: this was the state \d\d+ (s|min) ago")
         self.assertEqual(browser.requests(), [])
         self.assertEqual(browser.value("(async () => { document.body.innerHTML = '<b>'; })().catch(error => error.name)"), "TypeError")
         self.assertEqual(browser.value("fetch(arguments[0], {mode: 'no-cors', signal: AbortSignal.timeout(10000)}).catch(error => error.name)",
@@ -374,3 +394,189 @@ class OtherClustersTest(PageCase):
         self.assertRegex(" ".join(browser.complaints()), "connect-src")
         elsewhere.setblocking(False)
         self.assertRaises(BlockingIOError, elsewhere.accept)
+
+
+class OneNodeTest(PageCase):
+    cluster: Cluster
+
+    def setUp(self) -> None:
+        self.cluster = self.enterContext(Cluster(1)).found()
+
+    def lightcone(self, *words: str, **more: Any) -> str:
+        return str(cli(*words, address=self.cluster.addresses, **more).stdout)
+
+    # Regression: the page had a key parser of its own, which silently found the wrong shard.
+    def test_every_key_is_found_as_it_is_printed(self) -> None:
+        starts = ['["order",{"int":"1234567890123456789"}]', '["price",{"double":"1.5"}]', '["user",null]',
+                  "\\x20a\\x20", "\\x5b1]", "a\\tm", "b&c=d+e"]
+        self.lightcone("keyspace", "create", "shop", "--tuples", *(f"--split-at={it}" for it in starts))
+        self.open(self.cluster.addresses)
+        browser.type("#find", "shop")
+        browser.shows("#pager", "1–8 of 8")
+        self.assertEqual(browser.value("[...document.querySelectorAll('[data-shard] td:nth-child(3)')].map(it => it.title)"), ["", *starts])
+        for key, start in [*zip(starts, starts), ('["order", 1234567890123456788]', ""), ('["order", 1234567890123456789]', starts[0])]:
+            browser.type("#find", f"shop {key}")
+            wait(lambda: browser.value("[...document.querySelectorAll('[data-shard] td:nth-child(3)')].map(it => it.title)") == [start], 30,
+                 f"the shard of {key}")
+        for text, message in (('shop ["order",', "Cannot read this key: "), ("shop a\\q", "Cannot read this key: "), ("shpo a", "Not found: .*shpo")):
+            browser.type("#find", text)
+            browser.shows("#shard-rows", rf"\A{message}(?!.*--literal)")
+        self.assertEqual(browser.complaints(), [])
+
+    # Regression: all ranges and labels were cut to their common prefix.
+    def test_long_keys_and_names_stay_distinct_and_leave_room(self) -> None:
+        name = "a-keyspace-with-a-name-as-long-as-the-rules-for-names-allow-it"
+        days = [f"2026-10-{day}" for day in range(10, 15)]
+        self.lightcone("keyspace", "create", name, *(f"--split-at=tenant/acme-corporation/orders/{day}/a-long-common-suffix" for day in days))
+        self.cluster.create("other", 1, 1)
+        self.open(self.cluster.addresses)
+
+        def has_labels() -> bool:
+            for keyspace in [name, "other"] * 20:
+                put(self.cluster.nodes[0], keyspace, b"k", b"v")
+            browser.click("#refresh")
+            return bool(browser.value("document.querySelectorAll('.heat-keys tspan').length === 2"))
+        wait(has_labels, 60, "the heat map")
+        browser.type("#find", name)
+        browser.shows("#pager", "1–6 of 6")
+        labels = browser.value("[...document.querySelectorAll('.heat-keys text')].map(it => it.textContent)")
+        for texts in labels[1:6], browser.texts("[data-shard] td:nth-child(3)")[1:], browser.texts("[data-shard] td:nth-child(4)")[:-1]:
+            self.assertEqual([re.findall(r"2026-10-\d\d", text) for text in texts], [[day] for day in days])
+        overflowing = "[...document.querySelectorAll(arguments[0])].filter(it => it.scrollWidth > it.clientWidth).length"
+        self.assertEqual(browser.value(overflowing, ".key, #keyspaces .scroll, #shards .scroll"), 0)
+        self.assertTrue(browser.value("(svg => svg.getBBox().width <= svg.clientWidth)(document.querySelector('.heat-keys'))"))
+        browser.photograph("long-keys")
+        browser.click("#heat-keyspace [value=other]")
+        wait(lambda: browser.value("document.querySelector('.heat-keys')?.textContent") == "other ", 30, "the heat map of one keyspace")
+
+    def test_keyspaces_are_created_filtered_and_expanded(self) -> None:
+        self.open(self.cluster.addresses)
+        browser.shows("#keyspaces", "No keyspaces yet")
+        for number in range(14):
+            self.cluster.create(f"shop{number}", 1, 1)
+        browser.shows("#keyspaces .caveat", "^and 4 more$")
+        browser.click("#keyspaces [data-expand]")
+        wait(lambda: len(browser.texts("[data-keyspace]")) == 14, 30, "all keyspaces")
+        browser.type("#keyspace-filter", "p12")
+        browser.shows("[data-keyspace]", r"\Ashop12 [^\n]*\Z")
+
+    def test_the_banner_shows_all_its_findings_on_request(self) -> None:
+        self.cluster.create("shop", 1, 1)
+        for number in range(12):
+            bury(self.cluster.nodes[0].rpc, "shop", f"topic{number}", [b"k"])
+        self.open(self.cluster.addresses)
+        browser.shows(".verdict", r"topic0 has 1 dead letter.* and \d more$")
+        browser.click(".verdict [data-expand]")
+        wait(lambda: sum("dead letter" in it for it in browser.texts(".verdict li")) == 12, 30, "all findings")
+
+    def test_a_keyspace_shows_its_collections_and_a_node_its_load(self) -> None:
+        self.cluster.create("shop", 1, 1)
+        self.lightcone("doc", "index", "create", "shop", "users", "by_email", "email:string", "--unique")
+        self.lightcone("doc", "put", "shop", MARKUP, "1", "{}")
+        self.open(self.cluster.addresses)
+        browser.shows("[data-keyspace=shop]", "shop")
+        browser.click("[data-keyspace=shop] button")
+        browser.shows("[data-collection]", rf"\A{re.escape(MARKUP)} no indexes\nusers by_email email:string yes ready\Z")
+        browser.photograph("collections")
+        self.cluster.create("bench", 1, 1)
+        with subprocess.Popen([LIGHTCONE, "--address", self.cluster.addresses, "bench", "--keys", "20", "--seconds", "600"],
+                              stdout=subprocess.DEVNULL) as bench:
+            try:
+                browser.shows("[data-node='1'] .loop", r"^([5-9]|\d\d+) %$")
+            finally:
+                bench.kill()
+
+
+def bury(address: str, keyspace: str, topic: str, keys: list[bytes]) -> None:
+    """Creates a topic with a dead letter under each key."""
+    with grpc.insecure_channel(address) as channel:
+        rpc.AdminStub(channel).TopicCreate(pb.TopicCreateRequest(keyspace=keyspace, name=topic), timeout=30)
+        mutations = [pb.Mutation(emit=pb.Effect(topic=topic, key=key)) for key in keys]
+        rpc.DataStub(channel).Commit(pb.CommitRequest(keyspace=keyspace, mutations=mutations), timeout=30)
+        refs = []
+        for key in keys:
+            shown = rpc.OutboxStub(channel).Show(pb.OutboxShowRequest(keyspace=keyspace, topic=topic, start=key, limit=1), timeout=30)
+            refs.append(pb.EffectRef(topic=topic, key=key, position=shown.effects[0].position))
+        rpc.OutboxStub(channel).Amend(pb.OutboxAmendRequest(keyspace=keyspace, amendment=pb.AMENDMENT_BURY, effects=refs), timeout=30)
+
+
+class SeveralNodesTest(PageCase):
+    # Regression: the heat map lacked the reads of transactions and of followers, and was empty after a restart of the first node.
+    def test_the_heat_map_agrees_with_the_hot_spots_and_outlasts_a_restart(self) -> None:
+        cluster = self.enterContext(Cluster(3)).found().create("in-txn", 1).create("stale", 1)
+        self.open(cluster.addresses)
+
+        def rates_after_load() -> dict[str, tuple[int, int]]:
+            """Returns the hot spots' rate of each keyspace, and the heat map's for the last complete interval."""
+            for node in cluster.nodes:
+                reads = [{"get": {"keys": [b"%d" % number]}} for number in range(20)]
+                steps = [{"begin": {"keyspace": "in-txn"}}, *reads, {"rollback": {}}]
+                list(node.data_service.Transact((pb.TransactRequest(**it) for it in steps), timeout=30))
+                for _ in range(20):
+                    node.data_service.Read(pb.ReadRequest(keyspace="stale", keys=[b"k"], consistency=pb.CONSISTENCY_ANY), timeout=30)
+            time.sleep(0.5)
+            hot, heat = browser.value("import(arguments[0]).then(it => ['hot', 'heat'].map(name => it.feed(name).data))",
+                                      self.console.url + "feed.js")
+            spots = {it["keyspace"]: it["reads_per_second"] for it in (hot or {}).get("shards", [])}
+            return {it["keyspace"]: (spots.get(it["keyspace"], 0), it["rates"][-2]) for it in (heat or {}).get("ranges", []) if len(it["rates"]) > 1}
+
+        def agree() -> bool:
+            rates = rates_after_load()
+            return len(rates) == 2 and all(0 < 0.75 * hot < heat < 1.33 * hot for hot, heat in rates.values())
+        wait(agree, 120, "the same rates")
+        first = next(number for number, node in cluster.node_ids().items() if node is cluster.nodes[0])
+        cluster.nodes[0].kill()
+        cluster.nodes[0].start()
+        cluster.wait_until_whole()
+        browser.open(self.console.url, hurried=True)
+        browser.shows("#heat", rf"[1-9]\d+ requests/s.* The history begins ([2-9]\d s|\d\d\d s|\d+ min) ago, when node (?!{first})\d started")
+
+    # Regression: links used the position in key order, although leaderless shards come first.
+    def test_a_link_opens_its_shard_while_others_are_leaderless(self) -> None:
+        cluster = self.enterContext(Cluster(3)).found().create("healthy", 12, 3).create("shop", 36, 1)
+        cli("cluster", "settings", "balance=off", address=cluster.addresses)
+        bury(cluster.nodes[0].rpc, "shop", "mail", [bytes([number]) for number in range(1, 256, 16)])
+        self.open(cluster.nodes[0].rpc)
+        browser.shows(".verdict", "shop mail has 16 dead letters")
+        cluster.nodes[2].kill()
+        browser.shows("[data-shard] .leader", r"\A(none\s*){10}\Z")
+        browser.shows("#slow", "no reachable leader")
+        shard = browser.texts("#slow [data-find]")[0]
+        browser.click(f"#slow [data-find='{shard}']")
+        browser.shows(".detail", f"^Shard {shard} ")
+        browser.value("""(map => map.dispatchEvent(new MouseEvent('click', { clientX: map.getBoundingClientRect().left + 30,
+                         clientY: map.getBoundingClientRect().top + 5 })))(document.getElementById('map'))""")
+        browser.shows(".detail", f"^Shard {cluster.shards('healthy', cluster.nodes[0])[0].id} ")
+        # Regression: without a count, the banner dropped the dead letters.
+        browser.shows("[data-topic=mail]", "not counted")
+        browser.shows(".verdict", "dead letters")
+
+    # Regression: it showed a total outage, and blamed the two healthy nodes.
+    def test_an_isolated_node_is_passed_over_or_says_so(self) -> None:
+        addresses, run = development_cluster(self)
+        run("keyspace", "create", "shop")
+        run("dev", "partition", "1")
+        self.open(addresses[0])
+        verdict = browser.shows(".verdict", "^This node is isolated .*ask another node with --address.*")[0]
+        self.assertNotRegex(verdict, "unsafe|Node [23] is unreachable|is down")
+        browser.photograph("isolated")
+        self.console.stop()
+        self.open(",".join(addresses))
+        browser.shows(".verdict", "^Needs attention Node 1 is unreachable")
+        browser.shows("#updated", "from node [23]")
+        browser.shows(".figures", "Live nodes 2 of 3")
+
+    # Regression: counting took 4.3 s, and every distant shard was listed as slow.
+    def test_distance_is_no_problem(self) -> None:
+        addresses, run = development_cluster(self, "--regions", "us-east,eu-west,ap-south", "--distance")
+        run("keyspace", "create", "orders", "--shards", "48")
+        bury(addresses[0], "orders", "mail", [b"\x01", b"\xf0"])
+        self.open(",".join(addresses))
+        browser.shows("[data-topic=mail]", r"^orders mail 0 – \d+ B 2 ")
+        browser.shows(".verdict", "orders mail has 2 dead letters")
+
+        def is_ranked_but_not_listed() -> bool:
+            run("kv", "put", "orders", "k", "v")
+            ranked = browser.value("import(arguments[0]).then(it => it.feed('worst').data?.shards.length)", self.console.url + "feed.js")
+            return bool(ranked) and "No slow" in browser.texts("#slow")[0]
+        wait(is_ranked_but_not_listed, 90, "a distant commit that is no problem")

@@ -93,6 +93,15 @@ class ServerTest(unittest.TestCase):
         self.assertEqual(self.code("data/node"), 400)
         self.assertEqual(json.loads(self.console.ask("data/node/1?--format=table")[2])["node"]["id"], 1)
 
+    def test_a_parameter_is_never_an_option(self):
+        def shards(query):
+            return json.loads(self.console.ask(f"data/locate?{query}")[2])
+        self.assertEqual([it["start"] for it in shards("keyspace=shop&key=--help")["shards"]], [""])
+        for name in "--help", "-h", "--worst":
+            self.assertEqual(shards(f"keyspace={name}&key=a")["error"]["status"], "NOT_FOUND")
+        for query in "", "keyspace=shop", "key=a", "keyspace=shop&key", "keyspace=shop&key=a%00b":
+            self.assertEqual(self.code(f"data/locate?{query}"), 400, query)
+
     def test_data_and_errors_are_those_of_the_commands(self):
         def command(*words):
             return cli("--format", "json", *words, address=self.cluster.addresses, check=False)

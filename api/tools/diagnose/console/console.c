@@ -106,6 +106,14 @@ static uint64_t number_of(const char *text, uint64_t max) {
     return errno == 0 && number <= max ? number : 0;
 }
 
+// Returns false if the parameter is missing, or has a NUL, at which a command would cut it.
+static bool take_parameter(struct MHD_Connection *connection, const char *name, const char **out) {
+    size_t size = 0;
+    return MHD_lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND, name, strlen(name), out,
+                                         &size) == MHD_YES &&
+           *out != NULL && strlen(*out) == size;
+}
+
 static enum MHD_Result serve_data(const struct console *self, struct MHD_Connection *connection,
                                   const char *path) {
     const struct slice name = slice_make(path, strcspn(path, "/"));
@@ -117,15 +125,20 @@ static enum MHD_Result serve_data(const struct console *self, struct MHD_Connect
     if (source->name == NULL || (source->number_max == 0 && rest[0] != '\0')) {
         return refuse(connection, MHD_HTTP_NOT_FOUND, "no such data\n");
     }
-    const uint64_t number = rest[0] == '/' ? number_of(rest + 1, source->number_max) : 0;
-    if (source->number_max != 0 && number == 0) {
+    struct console_request request = {
+        source, .number = rest[0] == '/' ? number_of(rest + 1, source->number_max) : 0};
+    if (source->number_max != 0 && request.number == 0) {
         return refuse(connection, MHD_HTTP_BAD_REQUEST, "the path must end with an id\n");
+    }
+    if ((source->takes_keyspace && !take_parameter(connection, "keyspace", &request.keyspace)) ||
+        (source->takes_key && !take_parameter(connection, "key", &request.key))) {
+        return refuse(connection, MHD_HTTP_BAD_REQUEST, "a parameter is missing or has a NUL\n");
     }
     struct buf body;
     buf_init(&body, BODY_SIZE_MAX);
     // The time that a source takes is no silence of the browser.
     (void)MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT, 0U);
-    const bool has_data = self->config.read(self->config.ctx, source, number, &body);
+    const bool has_data = self->config.read(self->config.ctx, &request, &body);
     (void)MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT, (unsigned)IDLE_S);
     const enum MHD_Result result =
         respond(connection, has_data ? MHD_HTTP_OK : MHD_HTTP_BAD_GATEWAY, "application/json",

@@ -53,4 +53,6 @@ export const COLOURS = 8;
 export const badge = (level, text) => h(`span.badge.${level}`, text);
 export const empty = text => h('p.empty', text);
 export const swatch = node => h(`i.swatch.${node ? `c${(node - 1) % COLOURS}` : 'lost'}`);
+// A name may be longer than the other columns together.
+export const nameCell = (name, classes = '') => h(`td.${classes}`, h('span.name', { title: name }, name));
 export const shardLink = id => h('button.link', { type: 'button', 'data-find': id }, id);

@@ -2,16 +2,19 @@
 // Asks the console for the sources that the page shows, each at its own pace, and keeps the latest answers with their age.
 
 const EVERY_MS = { about: 60000, status: 2000, nodes: 4000, clocks: 4000, worst: 4000, hot: 4000, operations: 4000,
-  homes: 4000, jobs: 4000, node: 5000, keyspaces: 10000, shards: 10000, shard: 10000, outbox: 10000, heat: 10000 };
+  homes: 4000, jobs: 4000, node: 5000, keyspaces: 10000, shards: 10000, shard: 10000, outbox: 10000, heat: 10000,
+  'keyspace-heat': 10000, locate: 10000, collections: 30000 };
 // These cost the cluster the more, the more shards it has: counting effects is a read at each shard.
 const EVERY_MS_A_SHARD = { keyspaces: 3, shards: 3, outbox: 20 };
 const REFUSED_EVERY_MS = 30000; // each refusal goes into the audit log
 const TIMEOUT_MS = 10000;
 // A browser has six connections to a server. The status keeps one, so that silent nodes cannot hold the verdict up.
-const LANES = { status: 1, lists: 3, details: 2 };
+// What the user has just chosen does not queue behind the other sources either.
+const LANES = { status: 1, lists: 2, details: 2, chosen: 1 };
 
 const feeds = new Map();
 let wanted = new Set();
+let askingSince = Date.now(); // null while the page is paused or hidden
 export const listener = { changed() {} };
 
 class Feed {
@@ -23,18 +26,21 @@ class Feed {
 
   constructor(path) {
     this.path = path;
+    [this.name] = path.split(/[/?]/);
     this.pause = this.every;
-    this.lane = path === 'status' ? 'status' : path.includes('/') ? 'details' : 'lists';
+    this.lane = path === 'status' ? 'status' : path.includes('/') ? 'details' : path.includes('?') ? 'chosen' : 'lists';
   }
 
   get every() {
     const shards = feeds.get('status')?.data?.shard_count ?? 0;
-    return Math.max(EVERY_MS[this.path.split('/')[0]], shards * (EVERY_MS_A_SHARD[this.path] ?? 0));
+    return Math.max(EVERY_MS[this.name], shards * (EVERY_MS_A_SHARD[this.path] ?? 0));
   }
 
   get age() { return Date.now() - this.at; }
   get refused() { return ['PERMISSION_DENIED', 'UNAUTHENTICATED'].includes(this.error?.status); }
-  get stale() { return this.data !== null && (this.error !== null || this.age > 2 * this.pause + TIMEOUT_MS); }
+  // An answer is overdue only while the page asks for it.
+  get overdue() { return askingSince !== null && Date.now() - Math.max(this.at, askingSince) > 2 * this.pause + TIMEOUT_MS; }
+  get stale() { return this.data !== null && (this.error !== null || this.overdue); }
   // The data, unless they are too old to rely on.
   get fresh() { return this.stale ? null : this.data; }
 
@@ -65,28 +71,32 @@ async function request(path) {
     const response = await fetch(`data/${path}`);
     if (response.ok) return { data: await response.json() };
     if (response.status === 502) return { error: (await response.json()).error };
+    if (response.status === 400 || response.status === 414) return { error: { status: 'INVALID_ARGUMENT', message: 'it is too long, or has a NUL' } };
   } catch { /* the console is gone, as it is when another one refuses the secret */ }
   return { error: { status: 'NO_CONSOLE', message: 'the console is not responding' } };
 }
 
 // Returns a source, and has it refreshed for as long as each drawing of the page names it.
-export function feed(path) {
+export function feed(name, parameters) {
+  const path = parameters ? `${name}?${new URLSearchParams(parameters)}` : name;
   if (!feeds.has(path)) feeds.set(path, new Feed(path));
   wanted.add(path);
   return feeds.get(path);
 }
 
-export function beginDrawing() {
+export function beginDrawing(isAsking) {
   wanted = new Set();
+  askingSince = isAsking ? askingSince ?? Date.now() : null;
 }
 
+// A paused page still answers the user's own choices, once.
 export function askWhatIsDue() {
   const free = { ...LANES };
   for (const [path, it] of feeds) {
     if (it.busy) free[it.lane]--;
     else if (!wanted.has(path)) feeds.delete(path);
   }
-  const due = [...feeds.values()].filter(it => !it.busy && it.due <= Date.now());
+  const due = [...feeds.values()].filter(it => !it.busy && it.due <= Date.now() && (askingSince !== null || (it.lane === 'chosen' && it.due === 0)));
   for (const it of due.sort((a, b) => a.due - b.due)) if (free[it.lane]-- > 0) it.ask();
 }
 

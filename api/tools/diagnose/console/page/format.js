@@ -37,43 +37,23 @@ const hex = byte => `\\x${byte.toString(16).padStart(2, '0')}`;
 // Escapes as the command does: control characters, and those that turn the direction of writing, would mislead.
 export const plain = text => text.replace(/[\p{Cc}\p{Cf}\u2028\u2029]/gu, found => [...utf8.encode(found)].map(hex).join(''));
 
-// Returns a key's bytes, one character each, so that strings compare as keys do. The member is text, or `name_base64`.
-export function keyBytes(object, name) {
-  const encoded = object[`${name}_base64`];
-  return encoded === undefined ? String.fromCharCode(...utf8.encode(object[name] ?? '')) : atob(encoded);
-}
+// Returns a key as the command has written it. The command is also the only one to read keys.
+export const key = (object, name) => object[`${name}_text`] ?? '';
 
-function escaped(object, name) {
-  if (object[`${name}_base64`] === undefined) return plain((object[name] ?? '').replaceAll('\\', '\\\\'));
-  return keyBytes(object, name).replace(/[^ -~]|\\/g, found => (found === '\\' ? '\\\\' : hex(found.charCodeAt(0))));
-}
+const HEAD = 6; // characters that a shortened text keeps of its start
+const CONTEXT = 6; // and at least of what follows a difference
 
-// Like key_describe, shows a tuple unless its bytes are readable text or start with a zero.
-export function key(object, name) {
-  const tuple = object[`${name}_tuple`];
-  const isText = object[`${name}_base64`] === undefined && [...object[name] ?? ''].every(character => character >= ' ');
-  return tuple && tuple[0] !== null && !isText ? plain(JSON.stringify(tuple)) : escaped(object, name);
-}
-
-const fromHex = digits => digits.replace(/../g, pair => String.fromCharCode(parseInt(pair, 16)));
-
-function packElement(item) {
-  const terminated = bytes => `${bytes.replaceAll('\0', '\0\xff')}\0`;
-  if (typeof item === 'string') return `\x02${terminated(keyBytes({ item }, 'item'))}`;
-  if (item.bytes !== undefined) return `\x01${terminated(fromHex(item.bytes))}`;
-  if (item.uuid !== undefined) return `\x30${fromHex(item.uuid.replaceAll('-', ''))}`;
-  if (typeof item === 'boolean') return item ? '\x27' : '\x26';
-  const number = BigInt(item.int ?? item);
-  const width = number ? Math.ceil((number < 0 ? -number : number).toString(16).length / 2) : 0;
-  const body = number < 0 ? (1n << BigInt(8 * width)) - 1n + number : number;
-  return String.fromCharCode(0x14 + (number < 0 ? -width : width)) + (width ? fromHex(body.toString(16).padStart(2 * width, '0')) : '');
-}
-
-// Returns the bytes of a key that was typed with escapes, or as a flat tuple without nulls or floats.
-export function parseKey(text) {
-  try {
-    if (text.startsWith('[')) return JSON.parse(text).map(packElement).join('');
-  } catch { /* It is a text key. */ }
-  return text.split(/(\\x[0-9a-f]{2}|\\\\)/i).map((part, i) =>
-    (i % 2 ? (part === '\\\\' ? '\\' : fromHex(part.slice(2))) : keyBytes({ part }, 'part'))).join('');
+// Shortens a text to `width` characters. It keeps the place where the text differs from the most similar of its neighbors.
+export function shorten(text, width, neighbors = []) {
+  const characters = [...text];
+  if (characters.length <= width) return text;
+  const difference = largest(neighbors.filter(it => it && it !== text).map(it => [...it]), other => {
+    const at = characters.findIndex((character, i) => character !== other[i]);
+    return at < 0 ? characters.length : at;
+  });
+  const piece = (from, to) => characters.slice(from, to).join('');
+  const end = difference + CONTEXT;
+  if (end < width) return `${piece(0, width - 1)}…`;
+  if (end + 1 >= characters.length) return `${piece(0, HEAD)}…${piece(HEAD + 1 - width)}`;
+  return `${piece(0, HEAD)}…${piece(end - (width - HEAD - 2), end)}…`;
 }

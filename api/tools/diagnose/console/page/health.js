@@ -3,7 +3,7 @@
 import { h, show } from './dom.js';
 import { feed } from './feed.js';
 import { count, duration, largest, plain, plural, rate, span, sum } from './format.js';
-import { silentNodes } from './panel.js';
+import { limited, silentNodes } from './panel.js';
 
 const OUTBOX_LATE_US = 60e6;
 const FINDINGS_SHOWN = 8;
@@ -19,8 +19,10 @@ export const isLate = topic => topic.oldest_age_us > OUTBOX_LATE_US && topic.eff
   (topic.paused || topic.keys_ready + topic.keys_sent + topic.keys_parked > 0);
 
 function* findings(status) {
-  // Dead letters are named by topic below.
-  for (const it of status.findings.filter(({ check }) => check !== 'dead_letters')) {
+  // Dead letters are named by topic below, if every topic has been counted.
+  const topics = feed('outbox').fresh?.topics ?? [];
+  const namesDeadLetters = topics.some(topic => topic.dead) && topics.every(topic => topic.not_counted === undefined);
+  for (const it of status.findings.filter(({ check }) => check !== 'dead_letters' || !namesDeadLetters)) {
     yield finding(LEVELS[it.severity] ?? 'warn', sentence(it.text), it.command);
   }
   for (const { subject, id, cause, why } of feed('operations').fresh?.operations ?? []) {
@@ -32,7 +34,7 @@ function* findings(status) {
   for (const [name, what] of Object.entries(CHECKED)) {
     if (feed(name).error || feed(name).stale) yield finding('unknown', `The state of the ${what} is unknown`);
   }
-  for (const topic of feed('outbox').fresh?.topics ?? []) {
+  for (const topic of topics) {
     const name = `${topic.keyspace} ${topic.name}`;
     if (isLate(topic)) yield finding('note', `The oldest outbox message in ${name} has been waiting for ${duration(topic.oldest_age_us)}`, `outbox show ${name}`);
     if (topic.dead) yield finding('note', `${name} has ${plural(topic.dead, 'dead letter')}`, `outbox dead list ${name}`);
@@ -92,15 +94,16 @@ function figures(status) {
   ];
 }
 
-export function drawHealth() {
+export function drawHealth(paused) {
   const source = feed('status');
   const status = source.data?.initialized ? source.data : null;
   const { level, title, list } = verdict();
-  const items = list.slice(0, FINDINGS_SHOWN).map(it => h(`li.${it.level}`, plain(it.text), it.command && [' ', h('code', `lightcone ${it.command}`)]));
-  if (list.length > FINDINGS_SHOWN) items.push(h('li.note', `and ${list.length - FINDINGS_SHOWN} more`));
+  const [shown, more] = limited('findings', list, FINDINGS_SHOWN);
+  const items = shown.map(it => h(`li.${it.level}`, plain(it.text), it.command && [' ', h('code', `lightcone ${it.command}`)]));
+  if (paused && source.data) items.unshift(h('li.unknown', `Paused: this was the state ${span(source.age)} ago.`));
   document.getElementById('health').dataset.level = level;
-  document.title = document.hidden ? 'Lightcone' : `${title} · Lightcone`;
-  show('health', h('div.verdict', h('h2', { id: 'verdict', role: 'status' }, title), h('ul', items)),
+  document.title = document.hidden || paused ? 'Lightcone' : `${title} · Lightcone`;
+  show('health', h('div.verdict', h('h2', { id: 'verdict', role: 'status' }, title), h('ul', items), more),
     status?.node_count > 0 && h(source.stale ? 'dl.figures.stale' : 'dl.figures', figures(status)));
   show('cluster', status && [h('span', { title: status.cluster_id }, `cluster ${status.cluster_id.slice(0, 8)}`),
     h('span', `version ${plain(status.version)}`)], h('span', feed('about').data?.addresses?.replaceAll(',', ', ')));

@@ -1,16 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 // Draws the request rate of each key range over time. A shard spans all the rows that it held at the time.
-import { h, empty } from './dom.js';
+import { h, empty, show } from './dom.js';
 import { feed, listener } from './feed.js';
-import { count, key, largest, plural, span } from './format.js';
-import { panel } from './panel.js';
+import { count, key, largest, plural, shorten, span } from './format.js';
+import { heading } from './panel.js';
 
 const LEVELS = 6;
 const COLUMNS_MIN = 30;
 const HEIGHT_MAX = 360;
 const ROW_HEIGHT_MAX = 22;
 const LABEL_HEIGHT = 15;
+const NAME_WIDTH = 16; // characters
+const KEY_WIDTH = 26;
+const INTERVALS_MAX = 180; // that a node keeps
 
+const chosen = document.getElementById('heat-keyspace');
 let pointer = null; // { x, y } as shares of the map's size
 let laidOut = { data: null };
 
@@ -43,8 +47,15 @@ function layOut(data) {
 
 function labels({ data: { ranges }, rowHeight, height }) {
   const every = Math.ceil(LABEL_HEIGHT / rowHeight);
-  return h('svg.heat-keys', { height: height + LABEL_HEIGHT }, ranges.map((range, row) => row % every === 0 &&
-    h('text', { y: row * rowHeight + 11 }, range.keyspace !== ranges[row - every]?.keyspace && h('tspan', `${range.keyspace} `), key(range, 'start'))));
+  const names = [...new Set(ranges.map(it => it.keyspace))];
+  const label = (range, row) => {
+    const neighbors = [ranges[row - every], ranges[row + every]].filter(it => it?.keyspace === range.keyspace).map(it => key(it, 'start'));
+    const isFirst = range.keyspace !== ranges[row - every]?.keyspace;
+    return h('text', { y: row * rowHeight + 11 }, isFirst && h('tspan', `${shorten(range.keyspace, NAME_WIDTH, names)} `),
+      shorten(key(range, 'start'), KEY_WIDTH, neighbors));
+  };
+  const texts = ranges.flatMap((range, row) => (row % every === 0 ? [label(range, row)] : []));
+  return h('svg.heat-keys', { width: `${largest(texts, it => it.textContent.length) + 2}ch`, height: height + LABEL_HEIGHT }, texts);
 }
 
 // A line of zero length is drawn as its cap, which keeps its shape when the map is stretched.
@@ -64,18 +75,31 @@ function readout({ data: { ranges, intervals, interval_ms: intervalMs }, cells, 
     range.splits.includes(column) && ' · split off', range.merges.includes(column) && ' · merged'];
 }
 
+function picture(data) {
+  // The nodes keep the history in memory.
+  const missing = data.intervals < INTERVALS_MAX &&
+    h('p.caveat.since', `The history begins ${span(data.intervals * data.interval_ms)} ago, when node ${data.node} started.`);
+  if (!data.ranges.length) return [empty('No recent requests, splits or merges.'), missing];
+  if (laidOut.data !== data) laidOut = layOut(data);
+  const { paths, peak, columns, left, height } = laidOut;
+  return [h('div.heat', labels(laidOut), h('div',
+    h('svg.heat-map', { height, viewBox: `${left} 0 ${columns} ${height}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': 'Requests by key range and time' },
+      paths.map((d, level) => d !== '' && h(`path.cells.heat${level}`, { d })), marks(laidOut, 'splits'), marks(laidOut, 'merges')),
+    h('div.times', h('span', `${span(columns * data.interval_ms)} ago`), h('span', 'now')))),
+  h('p.caveat.key-to-bars', h('span', '0 ', paths.map((_, level) => h(`i.swatch.shade.heat${level}`)), ` ${count(peak)} requests/s`),
+    h('span', h('i.swatch.splits'), 'split'), h('span', h('i.swatch.merges'), 'merge'), h('span.readout', readout(laidOut))), missing];
+}
+
+// Beyond 128 shards, neighbors share a row. So the nodes filter, and one keyspace gets all the rows.
 export function drawHeatMap() {
-  panel('heat', 'Load by key range', 'shard hot --history', feed('heat'), data => {
-    if (!data.ranges.length) return empty('No recent requests, splits or merges.');
-    if (laidOut.data !== data) laidOut = layOut(data);
-    const { paths, peak, columns, left, height } = laidOut;
-    return [h('div.heat', labels(laidOut), h('div',
-      h('svg.heat-map', { height, viewBox: `${left} 0 ${columns} ${height}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': 'Requests by key range and time' },
-        paths.map((d, level) => d !== '' && h(`path.cells.heat${level}`, { d })), marks(laidOut, 'splits'), marks(laidOut, 'merges')),
-      h('div.times', h('span', `${span(columns * data.interval_ms)} ago`), h('span', 'now')))),
-    h('p.caveat.key-to-bars', h('span', '0 ', paths.map((_, level) => h(`i.swatch.shade.heat${level}`)), ` ${count(peak)} requests/s`),
-      h('span', h('i.swatch.splits'), 'split'), h('span', h('i.swatch.merges'), 'merge'), h('span.readout', readout(laidOut)))];
-  });
+  const names = (feed('keyspaces').data?.keyspaces ?? []).map(it => it.name).sort();
+  const keyspace = names.includes(chosen.value) ? chosen.value : '';
+  show('heat-keyspace', h('option', { value: '' }, 'All keyspaces'), names.map(value => h('option', { value }, value)));
+  if (chosen.value !== keyspace) chosen.value = keyspace;
+  chosen.hidden = !names.length;
+  const source = keyspace ? feed('keyspace-heat', { keyspace }) : feed('heat');
+  show('heat-head', heading('Load by key range', `shard hot --history ${keyspace}`, source));
+  show('heat-body', source.data && h(source.stale ? 'div.stale' : 'div', picture(source.data)));
 }
 
 function point({ target, clientX, clientY }) {
@@ -85,3 +109,4 @@ function point({ target, clientX, clientY }) {
 }
 
 for (const type of ['pointermove', 'pointerdown']) document.body.addEventListener(type, point);
+chosen.addEventListener('change', () => listener.changed());

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows the replication lag of active-active keyspaces: one row per home, one column per source region.
-import { h, badge, table } from './dom.js';
+import { h, badge, nameCell, table } from './dom.js';
 import { feed } from './feed.js';
-import { count, duration } from './format.js';
-import { panel } from './panel.js';
+import { duration } from './format.js';
+import { limited, panel } from './panel.js';
 
 const HOMES_SHOWN = 100;
 const LAG_MS_MAX = 30000; // as in the `homes` health check
@@ -22,9 +22,9 @@ export function drawHomes() {
   if (!used) return;
   panel('homes', 'Active-active replication', 'keyspace list --lag', feed('homes'), ({ homes }) => {
     const regions = [...new Set(homes.map(it => it.home.region))].sort();
-    return [table(['Home', 'State', ...regions.map(it => `>Lag behind ${it}`)], homes.slice(0, HOMES_SHOWN).map(
-      home => h('tr', { 'data-home': home.name }, h('td.strong', home.name), h('td', badge(LEVELS[home.state], home.state)),
-        regions.map(region => lagCell(home.sources.find(it => it.region === region)))))),
-    homes.length > HOMES_SHOWN && h('p.caveat', `and ${count(homes.length - HOMES_SHOWN)} more`)];
+    const [shown, more] = limited('homes', homes, HOMES_SHOWN);
+    return [table(['Home', 'State', ...regions.map(it => `>Lag behind ${it}`)], shown.map(
+      home => h('tr', { 'data-home': home.name }, nameCell(home.name, 'strong'), h('td', badge(LEVELS[home.state], home.state)),
+        regions.map(region => lagCell(home.sources.find(it => it.region === region)))))), more];
   });
 }

@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// Draws the page each second and after each answer. A page that is hidden or paused asks for nothing.
+// Draws the page each second and after each answer. A page that is hidden or paused refreshes nothing.
 import { show } from './dom.js';
 import { askWhatIsDue, beginDrawing, feed, hurry, listener } from './feed.js';
 import { span } from './format.js';
 import { drawHealth } from './health.js';
 import { drawHeatMap } from './heat_map.js';
 import { drawHomes } from './homes.js';
+import { drawKeyspaces } from './keyspaces.js';
 import { drawNodes } from './nodes.js';
 import { drawRegions } from './regions.js';
 import { drawShards } from './shards.js';
-import { drawCapacity, drawKeyspaces } from './storage.js';
+import { drawCapacity } from './storage.js';
 import { drawTraffic } from './traffic.js';
 import { drawHot, drawJobs, drawOperations, drawOutbox, drawSlow } from './work.js';
 
@@ -22,19 +23,19 @@ let planned = false;
 
 function draw() {
   planned = false;
-  beginDrawing();
+  beginDrawing(!paused && !document.hidden);
   const status = feed('status');
   if (failing && !status.error) hurry(it => it.error);
   failing = status.error !== null;
   for (const part of PARTS) {
     try {
-      part();
+      part(paused);
     } catch (error) {
       reportError(error); // the other parts go on
     }
   }
   show('updated', paused && 'Paused · ', status.data && `updated ${span(status.age)} ago from node ${status.data.served_by}`);
-  if (!paused && !document.hidden) askWhatIsDue();
+  askWhatIsDue();
 }
 
 listener.changed = () => {

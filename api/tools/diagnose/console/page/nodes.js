@@ -6,6 +6,7 @@ import { count, duration, largest, median, ms, plain, span } from './format.js';
 import { panel } from './panel.js';
 
 const STATES = { live: 'good', suspect: 'bad', dead: 'bad', decommissioned: 'unknown' };
+const SATURATED_PERCENT = 80; // as for load balancing
 const CLOCKS = { synced: 'good', quarantined: 'bad' };
 
 // Returns the source of `node show`; null for a node that is down.
@@ -28,6 +29,13 @@ function clockCells(node) {
     cell('td.number.offset', offsetOf(clock)), cell('td.number.dim', clock.error_us ? ms(clock.error_us) : '–')];
 }
 
+// The share of its time in which the shard loop works, from the node's heartbeats.
+function loopCells({ loop_busy_percent: percent }) {
+  if (percent === undefined) return h('td.dim', { colspan: 2 }, '–');
+  return [h('td.number.loop', percent >= SATURATED_PERCENT ? badge('warn', `${percent} %`) : `${percent} %`),
+    h('td.chart', bar(['rest', 1], ['main', percent / 100]))];
+}
+
 function loadCells(node, source, most) {
   if (!source) return h('td.dim', { colspan: 6 }, node.silent_ms ? `last seen ${span(node.silent_ms)} ago` : '–');
   const shown = source.data;
@@ -43,10 +51,11 @@ export function drawNodes() {
   panel('nodes', 'Nodes and clocks', 'node list · node skew', feed('nodes'), ({ nodes }) => {
     const sources = nodes.map(detailsOf);
     const most = largest(sources, source => source?.data?.replica_count);
-    return table(['Node', 'State', 'Region', 'Zone', 'Address', 'Clock', '>Offset', '>Error bound', '>Leaders', '', 'Disk', '>Last fsync', '>Uptime', 'Version'],
+    return table(['Node', 'State', 'Region', 'Zone', 'Address', 'Clock', '>Offset', '>Error bound', '>Loop load', '', '>Leaders', '', 'Disk',
+      '>Last fsync', '>Uptime', 'Version'],
       nodes.map((node, i) => h('tr', { 'data-node': node.id },
         h('td.strong', swatch(node.id), node.id), h('td', badge(STATES[node.state] ?? 'warn', node.state)),
         h('td', plain(node.region)), h('td.dim', plain(node.zone)), h('td.dim', plain(node.rpc_address)),
-        clockCells(node), loadCells(node, sources[i], most))));
+        clockCells(node), loopCells(node), loadCells(node, sources[i], most))));
   });
 }

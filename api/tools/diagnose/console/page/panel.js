@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Frames a part of the page: its title, the age of its figures, and why some are missing.
 import { h, empty, show } from './dom.js';
-import { feed } from './feed.js';
-import { plain, some, span } from './format.js';
+import { feed, listener } from './feed.js';
+import { count, plain, some, span } from './format.js';
 
 export const silentNodes = data => (data?.nodes ?? []).filter(node => node.error).map(node => node.node);
 
@@ -24,3 +24,21 @@ export function heading(title, command, source) {
 export function panel(id, title, command, source, body) {
   show(id, h('div', heading(title, command, source)), source.data && h(source.stale ? 'div.stale' : 'div', body(source.data)));
 }
+
+const expanded = new Set();
+
+// Returns the first items of a list, and a button that shows the others, if there are any.
+export function limited(name, items, limit) {
+  if (items.length <= limit) return [items, false];
+  const all = expanded.has(name);
+  const button = h('button.link', { type: 'button', 'data-expand': name, 'aria-expanded': String(all) },
+    all ? 'show fewer' : `and ${count(items.length - limit)} more`);
+  return [all ? items : items.slice(0, limit), h('p.caveat', button)];
+}
+
+document.addEventListener('click', ({ target }) => {
+  const name = target.closest('[data-expand]')?.dataset.expand;
+  if (!name) return;
+  if (!expanded.delete(name)) expanded.add(name);
+  listener.changed();
+});

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lists the shards a page at a time, leaderless ones first. Only the shards on that page are asked for their frontiers.
-import { h, badge, empty, show, swatch, table } from './dom.js';
+import { h, badge, empty, nameCell, show, swatch, table } from './dom.js';
 import { feed, listener } from './feed.js';
-import { count, duration, key, keyBytes, largest, parseKey, plain, rate, span } from './format.js';
+import { count, duration, key, largest, plain, rate, shorten, span } from './format.js';
 import { heading } from './panel.js';
 import { paintMap, shardAt } from './shard_map.js';
 
 const PAGE = 10;
+const KEY_WIDTH = 26; // characters
 const CATALOGUE = 'shard/1'; // `shard list` leaves it out
 const TITLES = ['Shard', 'Keyspace', 'Start key', 'End key', 'Leader', 'Replicas', '>Term', '>Committed', '>Lag', '>Closed', 'Held back by', '>Requests/s'];
 const REPLICA_STATES = { whole: 'healthy', hollow: 'awaiting snapshot', outrun: 'behind the truncated log' };
@@ -17,7 +18,7 @@ const FILTERS = {
 };
 
 const [find, only, map, body] = ['find', 'only', 'map', 'shards-body'].map(id => document.getElementById(id));
-const view = { page: 0, open: null, inputs: [], all: [], matching: [], leads: new Map() };
+const view = { page: 0, open: null, revealing: null, inputs: [], all: [], matching: [], leads: new Map() };
 
 // --- Choosing
 
@@ -26,28 +27,41 @@ function merged(shards, catalogue, worst, hot) {
   const troubles = new Map(worst?.shards.map(it => [it.id, it]));
   const rates = new Map(hot?.shards.map(it => [it.shard, it.reads_per_second + it.writes_per_second]));
   const first = catalogue ? [{ ...catalogue.shard, keyspace: '(catalog)', start: '', end: null }] : [];
-  return [...first, ...shards].map(shard => ({ ...shard, leader: troubles.get(shard.id)?.leader ?? shard.leader,
-    short: troubles.get(shard.id)?.voters_short > 0, rate: rates.get(shard.id) }));
+  return [...first, ...shards].map((shard, i, all) => ({ ...shard, leader: troubles.get(shard.id)?.leader ?? shard.leader,
+    short: troubles.get(shard.id)?.voters_short > 0, rate: rates.get(shard.id), previous: all[i - 1], next: all[i + 1] }));
 }
 
-// Takes a shard's id, a part of a keyspace's name, or a keyspace and a key.
-function matcher(text) {
-  const [, word, wanted] = text.trim().match(/^(\S*)\s*(.*)$/s);
-  if (!wanted) return shard => String(shard.id) === word || (!/^\d+$/.test(word) && shard.keyspace.includes(word)) || shard.keyspace === word;
-  const bytes = parseKey(wanted);
-  return shard => shard.keyspace === word && keyBytes(shard, 'start') <= bytes && (shard.end === null || bytes < keyBytes(shard, 'end'));
+// Takes a shard's id, a part of a keyspace's name, or a keyspace and a key. The command finds the shard of a key.
+function search() {
+  const [, word, wanted] = find.value.trim().match(/^(\S*)\s*(.*)$/s);
+  return { word, located: wanted ? feed('locate', { keyspace: word, key: wanted }) : null };
+}
+
+function matcher({ word, located }) {
+  if (located) return shard => located.fresh?.shards.some(it => it.id === shard.id);
+  return shard => String(shard.id) === word || (!/^\d+$/.test(word) && shard.keyspace.includes(word)) || shard.keyspace === word;
+}
+
+function whyNone({ located }) {
+  if (!located || (located.fresh && only.value !== 'all')) return empty('No matching shards.');
+  if (!located.error) return empty('Searching…');
+  // The advice about options does not apply here.
+  const message = plain(located.error.message).replace(/(; for a text key, use| \()\s*--literal.*/, '');
+  const lead = { INVALID_ARGUMENT: 'Cannot read this key', NOT_FOUND: 'Not found' }[located.error.status] ?? 'Cannot search';
+  return h('p.notice', `${lead}: ${message}`);
 }
 
 const dark = matchMedia('(prefers-color-scheme: dark)');
 
 // Goes through all shards, and so only when something has changed.
-function choose(shards) {
-  const inputs = [shards, feed(CATALOGUE).data, feed('worst').fresh, feed('hot').fresh, find.value, only.value, map.clientWidth, dark.matches];
+function choose(shards, sought) {
+  const inputs = [shards, feed(CATALOGUE).data, feed('worst').fresh, feed('hot').fresh, find.value, sought.located?.fresh, only.value,
+    map.clientWidth, dark.matches];
   if (inputs.every((input, i) => input === view.inputs[i])) return;
   view.inputs = inputs;
   view.all = merged(...inputs);
   const chosen = FILTERS[only.value]?.[1] ?? (shard => shard.leader === Number(only.value));
-  view.matching = view.all.filter(chosen).filter(matcher(find.value)).sort((a, b) => !b.leader - !a.leader);
+  view.matching = view.all.filter(chosen).filter(matcher(sought)).sort((a, b) => !b.leader - !a.leader);
   view.leads = new Map();
   for (const shard of view.all) view.leads.set(shard.leader, (view.leads.get(shard.leader) ?? 0) + 1);
   paintMap(view.all, new Set(view.matching));
@@ -102,9 +116,11 @@ function rows(shard) {
   const source = feed(`shard/${shard.id}`);
   const open = view.open === shard.id;
   if (open) source.putFirst();
-  const edge = name => (key(shard, name) ? h('td.key', { title: key(shard, name) }, key(shard, name)) : h('td.dim', name));
+  const edge = (name, ...neighbors) => (key(shard, name)
+    ? h('td.key', { title: key(shard, name) }, shorten(key(shard, name), KEY_WIDTH, neighbors)) : h('td.dim', name));
   return [h('tr', { 'data-shard': shard.id },
-    h('td', h('button.link.opens', { type: 'button', 'aria-expanded': String(open) }, shard.id)), h('td', shard.keyspace), edge('start'), edge('end'),
+    h('td', h('button.link.opens', { type: 'button', 'aria-expanded': String(open) }, shard.id)), nameCell(shard.keyspace),
+    edge('start', key(shard.previous ?? {}, 'start'), key(shard, 'end')), edge('end', key(shard, 'start'), key(shard.next ?? {}, 'end')),
     h('td.leader', shard.leader ? [swatch(shard.leader), shard.leader] : badge('bad', 'none')), h('td', replicas(shard)),
     h('td.number.dim', shard.term), frontierCells(source), h('td.number', shard.rate ? rate(shard.rate) : '–')),
   open && detail(shard.id, source)];
@@ -130,25 +146,26 @@ export function drawShards() {
   body.hidden = !source.data;
   body.classList.toggle('stale', source.stale);
   if (!source.data) return;
-  choose(source.data.shards);
+  const sought = search();
+  choose(source.data.shards, sought);
+  if (view.revealing !== null) view.page = Math.floor(view.matching.findIndex(shard => shard.id === view.revealing) / PAGE);
   view.page = Math.max(0, Math.min(view.page, Math.ceil(view.matching.length / PAGE) - 1));
   const page = view.matching.slice(view.page * PAGE, (view.page + 1) * PAGE);
   drawTools(view.page * PAGE, page.length);
-  show('shard-rows', page.length ? table(TITLES, page.map(rows)) : empty('No matching shards.'));
+  show('shard-rows', page.length ? table(TITLES, page.map(rows)) : whyNone(sought));
 }
 
 // --- Input
 
 function change(state) {
-  Object.assign(view, state);
+  Object.assign(view, { revealing: null }, state);
   listener.changed();
 }
 
+// The list follows the shard until the user's next step, because leaderless shards change the order.
 function reveal(id) {
-  [find.value, only.value] = ['', 'all'];
-  const place = view.all.findIndex(shard => shard.id === id);
-  if (place < 0) find.value = id;
-  change({ page: Math.floor(place / PAGE), open: id });
+  [find.value, only.value] = [view.all.some(shard => shard.id === id) ? '' : id, 'all'];
+  change({ revealing: id, open: id });
   document.getElementById('shards').scrollIntoView({ block: 'nearest' });
 }
 
