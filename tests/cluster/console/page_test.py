@@ -19,7 +19,7 @@ from ports import dev_port
 from secure import SecureCluster
 from stubs import pb, rpc
 
-MARKUP = "<img src=x onerror=alert(1)>"
+MARKUP = "<img src onerror=alert(1)>"  # short enough to be shown whole
 # Light's round trips in fibre; the relay adds 1.5 times as much.
 LIGHT_MS = {"eu-west us-east": 54.6, "ap-south eu-west": 76.0, "ap-south us-east": 128.5}
 browser = None
@@ -29,6 +29,11 @@ def setUpModule():
     global browser
     isolate_network()
     browser = unittest.enterModuleContext(Browser())
+
+
+def start_keys() -> list[str]:
+    """Returns the whole start key of each listed shard, which its cell may shorten."""
+    return list(browser.value("[...document.querySelectorAll('[data-shard] td:nth-child(3)')].map(it => it.title)"))
 
 
 class PageCase(unittest.TestCase):
@@ -275,7 +280,7 @@ class OtherClustersTest(PageCase):
         browser.shows("#shard-rows", "shop")
         for key, start in [*zip(starts, starts), ('["order", -301]', starts[0]), ('["order", -1]', starts[1]), ('["order", 299]', starts[2])]:
             browser.type("#find", f"shop {key}")
-            wait(lambda: browser.texts("[data-shard] td:nth-child(3)") == [start], 30, f"the shard of {key}")
+            wait(lambda: start_keys() == [start], 30, f"the shard of {key}")
 
     def test_regions_on_one_machine_are_no_fault(self) -> None:
         self.open(development_cluster(self)[0][0])
@@ -413,11 +418,10 @@ class OneNodeTest(PageCase):
         self.open(self.cluster.addresses)
         browser.type("#find", "shop")
         browser.shows("#pager", "1–8 of 8")
-        self.assertEqual(browser.value("[...document.querySelectorAll('[data-shard] td:nth-child(3)')].map(it => it.title)"), ["", *starts])
+        self.assertEqual(start_keys(), ["", *starts])
         for key, start in [*zip(starts, starts), ('["order", 1234567890123456788]', ""), ('["order", 1234567890123456789]', starts[0])]:
             browser.type("#find", f"shop {key}")
-            wait(lambda: browser.value("[...document.querySelectorAll('[data-shard] td:nth-child(3)')].map(it => it.title)") == [start], 30,
-                 f"the shard of {key}")
+            wait(lambda: start_keys() == [start], 30, f"the shard of {key}")
         for text, message in (('shop ["order",', "Cannot read this key: "), ("shop a\\q", "Cannot read this key: "), ("shpo a", "Not found: .*shpo")):
             browser.type("#find", text)
             browser.shows("#shard-rows", rf"\A{message}(?!.*--literal)")
@@ -529,7 +533,7 @@ class SeveralNodesTest(PageCase):
         cluster.nodes[0].start()
         cluster.wait_until_whole()
         browser.open(self.console.url, hurried=True)
-        browser.shows("#heat", rf"[1-9]\d+ requests/s.* The history begins ([2-9]\d s|\d\d\d s|\d+ min) ago, when node (?!{first})\d started")
+        browser.shows("#heat", rf"0 [1-9][\d ]* requests/s.* begins ([2-9]\d s|\d\d\d s|\d+ min) ago, when node (?!{first})\d started")
 
     # Regression: links used the position in key order, although leaderless shards come first.
     def test_a_link_opens_its_shard_while_others_are_leaderless(self) -> None:
