@@ -184,7 +184,7 @@ class DevelopmentClusterTest(PageCase):
         self.lightcone("dev", "kill", 4)
         browser.shows(".verdict", "^Needs attention .*Node 4 is unreachable")
         browser.shows(".figures", "Live nodes 3 of 4")
-        browser.shows("[data-node='4']", r"^4 suspect .* no response last seen \d+ s ago")
+        browser.shows("[data-node='4']", r"^4 suspect .* no response – last seen \d+ s ago")
         browser.shows("#hot", "No response from node 4")
         browser.shows("#operations tbody tr", rf"shard {shard} moving .*node 4")
         browser.click(f"#operations [data-find='{shard}']")
