@@ -56,6 +56,7 @@ def region_outage(site: Deployment) -> None:
     lost = site.region("eu")
     site.cli("keyspace alter shop --leaders eu --wait")
     until("leaders in eu", lambda: {it["leader"] for it in site.json("shard list shop")["shards"]} <= {it.id for it in nodes_of(lost)})
+    site.cli("cluster settings balance=off")  # If the halves move apart, their merge is refused instead of waiting.
     shard = site.json("shard list carts@eu")["shards"][0]["id"]
     site.cli(f"shard split {shard} m")
     site.shows("shard list carts@eu", " m +- ")
@@ -78,6 +79,7 @@ def region_outage(site: Deployment) -> None:
     report = site.shows(f"report --live {site.save_journals(nodes_of(lost))} --from {began}", "Replicas had converged").string
     assert re.search("Region eu was .*down", report), report
     site.cli("keyspace alter shop --leaders any")
+    site.cli("cluster settings balance=default")
 
 
 def point_in_time_restore(site: Deployment) -> None:
