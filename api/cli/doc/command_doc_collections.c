@@ -250,7 +250,7 @@ const struct cli_command commands_doc_collections = {
     .noun = "doc",
     .verb = "collections",
     .operands = "KEYSPACE",
-    .summary = "list the collections of a keyspace, with their indexes",
+    .summary = "list a keyspace's collections and their indexes",
     .details = "A collection exists while it has a document or an index. The command searches the "
                "keys for them, so it needs the reader role on the whole keyspace.",
     .examples = "  lightcone doc collections shop\n",

@@ -85,7 +85,7 @@ static void check_units(const struct args_option *option) {
     static const char *const counts =
         "^(max-ops|concurrency|config-epoch|conflict-exit-code|from|id|keep|keys|limit|node|nodes|"
         "deliveries-max|duplicate-window|outstanding|port|refusals-max|replicas|shards|skip-lines|"
-        "remove|to|voters)$";
+        "remove|steps|to|voters)$";
     static const char *const quantities =
         "(^|-)(age|bytes|days|delay|grace|interval|mb|ms|period|rate|retention|seconds|size|"
         "staleness|timeout|ttl|wait)(-|$)";
