@@ -72,7 +72,7 @@ static void show_history(struct cli *cli, const Lightcone__V1__HeatHistory *hist
         columns_cell(out, "HISTORY", "%s", line);
     }
     json_t *object = json_of(history, "interval_ms intervals");
-    cli_json_u64(object, "node", node);
+    if (node != 0) { cli_json_u64(object, "node", node); }
     cli_json_set(object, "ranges", columns_json(out));
     columns_print(out, "~KEYSPACE, ~START, >PEAK/S, HISTORY");
     columns_end(cli, object);
@@ -111,10 +111,10 @@ static enum cli_exit shard_history_run(struct cli *cli,
     if (list == NULL) { return cli->failure; }
     struct call_reply *replies = arena_alloc(list->n_nodes + 1, sizeof(*replies));
     size_t count = 0;
-    replies[0].err = (struct err){STATUS_UNAVAILABLE, "the node has not received the catalog yet"};
     for (size_t i = 0; i < list->n_nodes; i++) {
         if (list->nodes[i]->silent_ms == 0) { replies[count++].node = list->nodes[i]->id; }
     }
+    count++;  // the connected node, in case the client reaches no advertised address
     const uint32_t timeout_ms = (uint32_t)min_u64(cli->timeout_ms, HISTORY_TIMEOUT_MS);
     call_each(cli->session, CALL_OF(ShardHeat, request, .timeout_ms = timeout_ms), replies, count);
     struct call_reply *best = replies;
