@@ -102,9 +102,10 @@ class SettingsTest(HomesCase):
             for option in ("--regions region2", "--leaders region2", "--read-regions region2", "--survive region"):
                 self.refused(f"keyspace {command} {option}", "stays in its own region.*--homes")
         shard = self.ask("shard list NAME@region1")["shards"][0]["id"]
+        of_homes = [it["id"] for number in (1, 2, 3) for it in self.ask(f"shard list NAME@region{number}")["shards"]]
+        self.assertCountEqual([it["id"] for it in self.ask("shard list NAME")["shards"]], of_homes)
         for line, pattern in (
                 (f"shard place {shard} --voters {self.node_id(2)}", "outside the region"),
-                ("shard list NAME", "one of its homes: NAME@"),
                 ("keyspace create NAME", "already exists"),
                 ("keyspace create NAME-new --homes region1", "requires --everywhere"),
                 ("keyspace create NAME-new --everywhere --homes region1,mars", "mars has too few nodes"),
