@@ -29,6 +29,7 @@
 // lapse never ends on a busy machine. While support is gone the receiver is asked how far it is,
 // and gets no chunks. But an export pins the store's files and holds the log back, so a receiver
 // that says nothing for STALL_NS loses it, and so does one that takes nothing for PROGRESS_NS.
+// While another node waits for the slot, the limit for a receiver without support is YIELD_NS.
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
@@ -42,7 +43,7 @@
 #include <string.h>
 
 #define STALL_NS      UINT64_C(10000000000)
-#define OFFER_NS      UINT64_C(2000000000)
+#define YIELD_NS      UINT64_C(2000000000)
 #define PROGRESS_NS   UINT64_C(60000000000)
 #define RESEND_NS_MAX UINT64_C(1600000000)
 #define RETRY_NS      UINT64_C(250000000)  // after a failure, or when the receiver had no place
@@ -547,15 +548,16 @@ void replica__snapshots_send(struct replica_table *table) {
     begin_wanted(table);
 }
 
-// An unanswered offer gives its slot to another node: its own may be able to send but not receive.
+// A silent transfer gives its slot to another node, unless it has begun and its receiver is up.
 static bool yield_slot(const struct replica_outgoing *out, uint64_t now_ns) {
     struct replica_table *table = out->replica->table;
-    if (out->state != REPLICA_OUTGOING_OFFERED || now_ns - out->heard_ns < OFFER_NS) {
+    if (now_ns - out->heard_ns < YIELD_NS ||
+        (out->state != REPLICA_OUTGOING_OFFERED && is_present(table, out->node))) {
         return false;
     }
     for (uint32_t i = 0; i < table->want_count && free_place(table) == NULL; i++) {
         const struct replica_want want = table->wants[i];
-        if (node_id_equal(want.node, out->node)) { continue; }
+        if (node_id_equal(want.node, out->node) || !is_present(table, want.node)) { continue; }
         memmove(&table->wants[1], &table->wants[0], i * sizeof(want));
         table->wants[0] = want;
         return true;

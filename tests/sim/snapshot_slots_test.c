@@ -44,8 +44,17 @@ static struct replica_frontiers frontiers(uint32_t node, uint64_t shard) {
     return out;
 }
 
-// Regression (seed 141578): each offer to the deaf node held a slot for 10 s.
-TEST(test_a_deaf_node_does_not_block_snapshots_to_others) {
+static uint32_t snapshots_out(void) {
+    const struct replica_table *table = node_core_table(fleet->nodes[LEADER].core);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < replica_table_count(table); i++) {
+        count += frontiers(LEADER, replica_shard(replica_table_at(table, i)).v).snapshots_out;
+    }
+    return count;
+}
+
+// Cuts off DEAF and HEALTHY, and returns the shard of which HEALTHY then needs a snapshot.
+static uint64_t begin(void) {
     fleet = fleet_create(NODES);
     fleet->trim_lag_max = 8;
     fleet_stop(fleet, LEADER);
@@ -56,25 +65,44 @@ TEST(test_a_deaf_node_does_not_block_snapshots_to_others) {
     fleet_run(fleet, 2000);
     fleet->nodes[HEALTHY].side = fleet->nodes[DEAF].side = 1;
     fleet_run(fleet, 3000);
-    const uint64_t first = leave_behind(DEAF, 1);
     (void)leave_behind(DEAF, 5);
     const uint64_t shard = leave_behind(HEALTHY, 1);
     fleet_run(fleet, 3000);
-    const uint64_t trim = frontiers(LEADER, shard).trim;
-    assert_true(frontiers(HEALTHY, shard).applied < trim);
+    assert_true(frontiers(HEALTHY, shard).applied < frontiers(LEADER, shard).trim);
+    return shard;
+}
 
-    fleet->nodes[DEAF].side = 0;
-    for (uint32_t i = 0; frontiers(LEADER, first).snapshots_out == 0; i++) {
-        assert_true(i < 1000);
-        fleet_run(fleet, FLEET_STEP_MS);
-    }
-    fleet->nodes[DEAF].deaf_to = LEADER;
+static void expect_healthy_to_catch_up(uint64_t shard) {
+    const uint64_t trim = frontiers(LEADER, shard).trim;
     fleet_run(fleet, 2000);
     fleet->nodes[HEALTHY].side = 0;
     fleet->nodes[HEALTHY].flushes = true;
     fleet_run(fleet, 7000);
     assert_true(frontiers(HEALTHY, shard).applied >= trim);
     fleet_destroy(fleet);
+}
+
+// Regression (seed 141578): each offer to the deaf node held a slot for 10 s.
+TEST(test_a_deaf_node_does_not_block_snapshots_to_others) {
+    const uint64_t shard = begin();
+    fleet->nodes[DEAF].side = 0;
+    for (uint32_t i = 0; snapshots_out() == 0; i++) {
+        assert_true(i < 1000);
+        fleet_run(fleet, FLEET_STEP_MS);
+    }
+    fleet->nodes[DEAF].deaf_to = LEADER;
+    expect_healthy_to_catch_up(shard);
+}
+
+// Regression (seed 102901349): transfers that had begun held their slots for 10 s.
+TEST(test_a_lost_receiver_does_not_block_snapshots_to_others) {
+    const uint64_t shard = begin();
+    fleet->nodes[DEAF].side = 0;
+    fleet->nodes[DEAF].flushes = false;  // so that no transfer ends
+    fleet_run(fleet, 3000);
+    assert_int_equal(snapshots_out(), 2);
+    fleet_stop(fleet, DEAF);
+    expect_healthy_to_catch_up(shard);
 }
 
 void test_program_setup(void) {
