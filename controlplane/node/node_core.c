@@ -90,6 +90,7 @@ void node_core__upkeep(void *ctx) {
     node_detours_check(self->detours);
     node_core__orphans_check(self);
     node_last_copy_drop_remnants(self);
+    node_last_copy_release_keys(self);
     node_tombstones_drop_batch(self);
     node_core__infer_commits(self);
     if (node_epoch_is_due(self->epoch) && !node_core_is_rebuilding(self)) {

@@ -169,6 +169,18 @@ enum status replica_set_aside(struct replica *self) {
     return STATUS_OK;
 }
 
+bool replica_release_keys(struct replica *self, const struct shard_descriptor *current) {
+    if (replica_has_copy(self) || self->applied > 0 || replica__incoming_of(self) != NULL) {
+        return false;
+    }
+    self->machine->set_aside(self->machine->ctx, self->descriptor.id);
+    replica__fence(self);
+    bytes_unref(self->descriptor.end);
+    self->descriptor.end = bytes_ref(current->end);
+    self->descriptor.epoch = current->epoch;
+    return true;
+}
+
 void replica_table_close(struct replica_table *self, struct shard_id shard) {
     replica__close(replica_table_find(self, shard));
 }

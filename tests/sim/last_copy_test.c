@@ -6,6 +6,7 @@
 #include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_recover.h"
 #include "storage/mvcc/mvcc.h"
 #include "tests/lib/test.h"
 #include "tests/sim/survivors.h"
@@ -137,6 +138,34 @@ TEST(test_a_last_copy_blocks_a_store_rebuild) {
         recover(2, holder(2, lost_key)->id.v, GONE({4}, {5}, {6}));
         expect_values((uint64_t[]){1, 1, 1, 1});
         AWAIT(node_data_repair_obstacle(fleet->nodes[1].core) == NULL)
+    }
+}
+
+// Regression: an empty replica of LEFT kept its first range, so that the node could never join the
+// right half once LEFT was lost.
+TEST(test_an_empty_replica_blocks_no_other_shard) {
+    for (uint32_t has_log = 0; has_log < 2; has_log++) {
+        begin();
+        place(0, (uint32_t[]){4, 5, 6}, has_log ? 7 : 0);
+        fleet->drops = fleet_is_snapshot;
+        if (has_log) {
+            fleet_replace_data(fleet, 7);
+        } else {
+            fleet->nodes[7].deaf_to_shard = LEFT;
+            start_move(0, (uint32_t[]){4, 5, 6}, 7);
+            AWAIT(holder(2, 0)->target_count == 0 && fleet_replica(fleet, 7, LEFT) != NULL)
+        }
+        fleet_run(fleet, SECOND);
+        fleet->nodes[7].side = 1;
+        fleet->drops = NULL;
+        split(1);
+        place(1, (uint32_t[]){1, 2, 3}, 0);
+        lose(GONE({4}, {5}, {6}));
+        assert_false(replica_has_copy(fleet_replica(fleet, 7, LEFT)));
+        fleet->nodes[7].side = 0;
+        place(1, (uint32_t[]){2, 3, 7}, 0);
+        assert_true(replica_has_copy(fleet_replica(fleet, 7, holder(2, 1)->id.v)));
+        assert_int_equal(fleet_get(fleet, 7, key(1)), 1);
     }
 }
 

@@ -6,6 +6,8 @@
 #include "dataplane/replica/replica_recover.h"
 #include "txn/apply/apply_remnant.h"
 
+enum { RELEASE_CHECK_NS = 2000000000 };
+
 static bool is_placed_on(const struct shard_descriptor *at, struct node_id node) {
     return shard_descriptor_has_node(at, node) || shard_descriptor_target(at, node) != NULL;
 }
@@ -65,6 +67,42 @@ bool node_last_copy_must_stay(const struct node_core *core, struct shard_id shar
                    !node_hearing_has_majority(&hearing, it);
     }
     return is_lost;
+}
+
+// Returns whether another shard could use a replica here for some of the keys.
+static bool blocks_a_shard(const struct node_core *core, const struct node_hearing *hearing,
+                           struct shard_id shard, struct shard_range held) {
+    const struct catalog *catalog = node_host(core)->catalog;
+    for (const struct shard_descriptor *it = catalog_shard_holding(catalog, held.start);
+         it != NULL && slice_compare(bytes_slice(it->start), held.end) < 0;
+         it = catalog_right_neighbor(catalog, it)) {
+        if (!shard_id_equal(it->id, shard) && needs_this_node(hearing, it)) { return true; }
+    }
+    return false;
+}
+
+// Only a snapshot would correct the range of such a replica, and a lost shard sends none.
+static void release_if_blocking(void *ctx, struct replica *replica) {
+    struct node_core *core = ctx;
+    const struct node_host *host = node_host(core);
+    if (replica_has_copy(replica)) { return; }
+    const struct shard_descriptor *at = catalog_shard(host->catalog, replica_shard(replica));
+    if (at == NULL || at->epoch == 1) { return; }
+    const struct shard_range held = apply_range(host->apply, at->id);
+    if (held.epoch == 0 || held.epoch >= at->epoch || !node_health_is_lost(core, at)) { return; }
+    struct node_hearing hearing;
+    node_health_hearing(core, &hearing);
+    if (blocks_a_shard(core, &hearing, at->id, held) && replica_release_keys(replica, at)) {
+        node_core__place_again(core);
+    }
+}
+
+void node_last_copy_release_keys(struct node_core *core) {
+    const struct node_host *host = node_host(core);
+    const uint64_t now_ns = env_now(host->env);
+    if (now_ns < host->recovery->release_due_ns) { return; }
+    host->recovery->release_due_ns = now_ns + RELEASE_CHECK_NS;
+    replica_table_each(host->table, release_if_blocking, core);
 }
 
 // What the catalog shows for the keys of an outdated copy.

@@ -173,6 +173,8 @@ bool node_last_copy_save(struct node_core *core, struct shard_id shard);
 uint32_t node_last_copy_remnant_count(const struct node_core *core);
 // Removes the remnants whose keys all have a quorum elsewhere.
 void node_last_copy_drop_remnants(struct node_core *core);
+// Frees the keys that an empty replica of a lost shard withholds from a later shard.
+void node_last_copy_release_keys(struct node_core *core);
 
 // --- Replacing the data store
 // When and how a node may replace its data store with snapshots from peers.

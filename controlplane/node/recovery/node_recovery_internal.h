@@ -20,6 +20,7 @@ struct node_recovery {
     struct node_plan *plans;  // in progress
     struct timer place_timer;
     uint64_t infer_due_ns;
+    uint64_t release_due_ns;
 };
 
 // node_plan_query.c
