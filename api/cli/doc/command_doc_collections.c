@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Collections have no catalog. So this reads a page of keys, notes the collections among them, and
 // skips to the next key that could reveal another. A keyspace whose other keys begin with very many
-// different strings would be read whole, so the search has a limit.
+// different strings is read in full, unless --steps limits the search.
 #include "api/cli/doc/doc.h"
 #include "api/toolkit/base/arena.h"
 #include "api/toolkit/base/parallel.h"
@@ -208,18 +208,18 @@ static enum cli_exit show(struct search *self) {
     }
     columns_show(out, "collections", json_pack("{s:b}", "complete", self->is_complete),
                  "COLLECTION, ~INDEXES");
-    if (!self->is_complete) {
-        cli_warn(self->cli, "warning: the search stopped early, so collections may be missing; "
-                            "raise --steps");
-    }
-    return CLI_OK;
+    if (self->is_complete) { return CLI_OK; }
+    cli_warn_always(self->cli, "the search stopped early, so collections may be missing; "
+                               "omit --steps to search to the end");
+    return CLI_PARTIAL;
 }
 
 static enum cli_exit run(struct cli *cli) {
     enum cli_exit exit =
         session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
     if (exit != CLI_OK) { return exit; }
-    struct search self = {cli, args_number(&cli->args, "steps"), .is_complete = true};
+    const uint64_t steps = args_number(&cli->args, "steps");
+    struct search self = {cli, steps != 0 ? steps : UINT64_MAX, .is_complete = true};
     struct err err = {0};
     if (fan_out(cli->session, search_range, &self, &err) == STATUS_OK) {
         merge_repeats(&self);
@@ -240,8 +240,8 @@ static const struct args_option options[] = {
     {.name = "steps",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "stop after this many steps; a step passes a large collection, or 256 other keys",
-     .fallback = "200",
+     .help = "limit the search to this many steps, and exit with 4 if it stops early; a step "
+             "passes a large collection, or 256 other keys (default: no limit)",
      .number_min = 1,
      .number_max = UINT32_MAX},
 };

@@ -120,7 +120,7 @@ static void add_overview(const struct command_table *commands, struct buf *out) 
     text_add_string(out,
                     "\n.SH EXIT STATUS\n.TP\n0\nsuccess\n.TP\n1\nfailure\n.TP\n2\nusage error\n"
                     ".TP\n3\nunknown outcome; the message identifies the transaction to check\n"
-                    ".TP\n4\npartial result; some key ranges could not be read\n"
+                    ".TP\n4\npartial result; the error output says what is missing\n"
                     ".SH SEE ALSO\n.BR lightconed (8)\n");
 }
 

@@ -21,7 +21,7 @@ enum cli_exit {
     CLI_FAILED = 1,
     CLI_USAGE = 2,
     CLI_UNKNOWN = 3,  // a commit may have happened or not
-    CLI_PARTIAL = 4,  // --partial: some key ranges are missing from the output
+    CLI_PARTIAL = 4,  // the result was printed, but a part of it is missing
 };
 
 enum cli_format { CLI_TABLE, CLI_JSON };

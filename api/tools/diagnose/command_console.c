@@ -26,7 +26,8 @@ enum {
     SAID_SIZE_MAX = 1 << 16,
 };
 
-// Only commands that change nothing belong here.
+// Only commands that change nothing belong here. If one can exit with CLI_PARTIAL, its JSON must
+// say what is missing, and the page must show that.
 #define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 static const struct console_source sources[] = {
     {.name = "about"},
@@ -45,7 +46,7 @@ static const struct console_source sources[] = {
     {"heat", .what = WORDS("shard", "hot", "--history", "--tuples")},
     {"keyspace-heat", .what = WORDS("shard", "hot", "--history", "--tuples"),
      .takes_keyspace = true},
-    {"collections", .what = WORDS("doc", "collections"), .takes_keyspace = true},
+    {"collections", .what = WORDS("doc", "collections", "--steps=200"), .takes_keyspace = true},
     {"operations", .what = WORDS("op", "list")},
     {"outbox", .what = WORDS("outbox", "topics", "list")},
     {"jobs", .what = WORDS("job", "list")},
@@ -79,7 +80,7 @@ static enum status wait_for(const struct asking *self, pid_t pid, struct err *er
     if (!WIFEXITED(how)) {
         return err_set(err, STATUS_IO, "the command was terminated by signal %d", WTERMSIG(how));
     }
-    if (WEXITSTATUS(how) == CLI_OK) { return STATUS_OK; }
+    if (WEXITSTATUS(how) == CLI_OK || WEXITSTATUS(how) == CLI_PARTIAL) { return STATUS_OK; }
     return err_set(err, STATUS_IO, "the command exited with code %d", WEXITSTATUS(how));
 }
 

@@ -155,7 +155,16 @@ class CollectionsTest(DocCase):
         self.sh(f"""lightcone shard split {first} --tuples '["users","doc",300]'""")
         rows = [line.split() for line in self.sh("lightcone doc collections $KS").decode().splitlines()]
         self.assertEqual(rows, [["COLLECTION", "INDEXES"], ["cart", "-"], ["new", "by_age"], ["users", "by_email"]])
-        self.assertIn(b'"complete": false', self.sh("lightcone doc collections $KS --steps 1 --format json", says="may be missing"))
+        self.assertIn(b'"complete": false', self.sh("lightcone doc collections $KS --steps 1 --format json", code=4, says="may be missing"))
+        self.sh("lightcone doc collections $KS --steps 1 --quiet", code=4, says="may be missing")
+
+    # Regression: the search stopped after 200 pages of 256 keys.
+    def test_the_search_has_no_limit_by_default(self):
+        for first in range(0, 55000, 5000):
+            self.put(pack((f"guest{n}", 1)) for n in range(first, first + 5000))
+        self.doc("put", "7 {}")
+        self.assertEqual(json.loads(self.sh("lightcone doc collections $KS --format json")),
+                         {"collections": [{"name": "users", "indexes": []}], "complete": True})
 
 
 class IndexTest(DocCase):

@@ -473,6 +473,17 @@ class OneNodeTest(PageCase):
         browser.click(".verdict [data-expand]")
         wait(lambda: sum("dead letter" in it for it in browser.texts(".verdict li")) == 12, 30, "all findings")
 
+    def test_a_search_for_collections_that_stops_early_says_so(self) -> None:
+        self.cluster.create("shop", 1, 1)
+        self.lightcone("doc", "put", "shop", "carts", "1", "{}")
+        for first in range(0, 55000, 5000):
+            puts = [{"put": {"key": b"\x02guest%d\0" % number}} for number in range(first, first + 5000)]
+            self.cluster.nodes[0].data_service.Commit(pb.CommitRequest(keyspace="shop", mutations=puts), timeout=60)
+        self.open(self.cluster.addresses)
+        browser.shows("[data-keyspace=shop]", "shop")
+        browser.click("[data-keyspace=shop] button")
+        browser.shows("tr.detail", "(?s)carts.*stopped early")
+
     def test_a_keyspace_shows_its_collections_and_a_node_its_load(self) -> None:
         self.cluster.create("shop", 1, 1)
         self.lightcone("doc", "index", "create", "shop", "users", "by_email", "email:string", "--unique")

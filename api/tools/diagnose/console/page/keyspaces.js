@@ -47,7 +47,7 @@ function collections(keyspace) {
   return h('tr.detail', h('td', { colspan: TITLES.length }, heading('Collections', `doc collections ${keyspace}`, source),
     list?.length > 0 && table(['Collection', 'Index', 'Fields', 'Unique', 'State'], list.map(collectionRows)),
     list?.length === 0 && complete && empty('This keyspace has no collections.'),
-    list && !complete && h('p.notice', 'The search stopped early, so collections may be missing. Run the command with a larger --steps.')));
+    list && !complete && h('p.notice', 'The search stopped early, so collections may be missing. Run the command to search to the end.')));
 }
 
 function rows(it, fewest) {
