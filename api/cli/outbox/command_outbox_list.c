@@ -71,23 +71,27 @@ static const struct call_reply *tally_keyspaces(struct cli *cli,
     return replies;
 }
 
-static void print(struct cli *cli, const Lightcone__V1__TopicListResponse *list) {
+static enum cli_exit print(struct cli *cli, const Lightcone__V1__TopicListResponse *list) {
     const struct call_reply *reply = tally_keyspaces(cli, list);
     struct columns *out = columns_create(cli);
     out->missing = "?";
+    enum cli_exit exit = CLI_OK;
     for (size_t i = 0; i < list->n_topics; i++) {
         const Lightcone__V1__Topic *topic = list->topics[i];
         reply += i > 0 && begins_keyspace(list, i);
-        if (reply->response == NULL && begins_keyspace(list, i)) {
-            cli_warn(cli, "cannot count the pending messages in %s: %s", topic->keyspace,
-                     reply->err.message);
-        }
-        describe(columns_row(out), topic, find_tally(reply->response, topic->name),
-                 reply->response == NULL ? reply->err.message
-                                         : "the user may not count this topic");
+        const Lightcone__V1__TopicTally *tally = find_tally(reply->response, topic->name);
+        const char *why_not = reply->response == NULL
+                                  ? reply->err.message
+                                  : "the user may not count this topic, or it was just deleted";
+        describe(columns_row(out), topic, tally, why_not);
+        if (tally != NULL) { continue; }
+        cli_warn_always(cli, "cannot count the messages of topic %s in %s: %s", topic->name,
+                        topic->keyspace, why_not);
+        exit = CLI_PARTIAL;
     }
     columns_show(out, "topics", NULL,
                  "KEYSPACE, TOPIC, >WAITING, >SIZE, >OLDEST, >DEAD, >CONSUMERS, ~KEYS");
+    return exit;
 }
 
 static enum cli_exit run(struct cli *cli) {
@@ -95,8 +99,7 @@ static enum cli_exit run(struct cli *cli) {
     if (cli->args.operand_count > 0) { request.keyspace = cli->args.operands[0]; }
     const Lightcone__V1__TopicListResponse *list = ASK(cli, TopicList, &request, NULL);
     if (list == NULL) { return cli->failure; }
-    print(cli, list);
-    return CLI_OK;
+    return print(cli, list);
 }
 
 const struct cli_command commands_outbox_topics_list = {
@@ -108,7 +111,8 @@ const struct cli_command commands_outbox_topics_list = {
         "KEYS counts keys by the state of their first message: ready for a consumer, sent but not "
         "acknowledged, not yet due, or parked after a failure (with a recent reason). JSON output "
         "also includes the topic settings. The shard leaders scan every message to compute "
-        "the counts.",
+        "the counts. If a topic cannot be counted, its row shows question marks and the command "
+        "exits with 4.",
     .examples = "  lightcone outbox topics list shop\n",
     .operand_max = 1,
     .run = run,

@@ -2,6 +2,7 @@
 """The consumer and runner roles permit their work on a real node, and nothing else."""
 import json
 import os
+import re
 import subprocess
 from typing import Any
 
@@ -40,10 +41,10 @@ class ConsumerTest(RoleCase):
         for topic, key in ("mail", b"first"), ("mail", b"second"), ("mail2", b"foreign"):
             self.emit(topic, key)
 
-        listed = cli("--certs", str(self.cluster.pki.client("mailer")), "outbox", "topics", "list", "shop", address=self.node.rpc)
+        listed = cli("--certs", str(self.cluster.pki.client("mailer")), "outbox", "topics", "list", "shop", address=self.node.rpc, check=False)
         self.assertRegex(listed.stdout, r"\nshop +mail +2 ")
         self.assertRegex(listed.stdout, r"\nshop +mail2 +\? ")
-        self.assertEqual(listed.stderr, "")
+        self.assertEqual((listed.returncode, re.findall(r"topic (\w+) in shop: the user may not", listed.stderr)), (4, ["mai", "mail2"]))
         counted = mailer.call(OUTBOX + "Tally", pb.OutboxTallyRequest(keyspace="shop")).topics
         self.assertEqual([(it.topic, it.effects) for it in counted], [("mail", 2)])
 

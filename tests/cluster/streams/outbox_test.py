@@ -14,7 +14,7 @@ import unittest
 import grpc
 
 from apart import ROWS, outrun, replica_of, roles
-from cluster import Cluster, get, wait
+from cluster import Cluster, cli, get, wait
 from stubs import pb, rpc
 from topic_case import TopicCase, consume, emit, put
 
@@ -106,6 +106,16 @@ class OutboxTest(TopicCase):
         self.assertIn("KEYSPACE TOPIC", self.cli("help", "outbox", "topics", "create").stdout)
         complete = "COMP_WORDS=(lightcone outbox topics ''); COMP_CWORD=3; _lightcone; echo ${COMPREPLY[*]}"
         self.assertEqual(subprocess.check_output(["bash", "-c", self.cli("completion", "bash").stdout + complete]), b"create list alter delete\n")
+
+    def test_a_list_without_counts_is_a_partial_result(self):
+        with Cluster() as cluster:
+            cluster.found().create("shop", 6, 1)
+            cluster.nodes[0].admin.TopicCreate(pb.TopicCreateRequest(keyspace="shop", name="mail"), timeout=30)
+            cluster.nodes[2].kill()
+            listed = cli("outbox", "topics", "list", "--quiet", "--timeout", "3s", "--format", "json", address=cluster.nodes[0].rpc, check=False)
+        topic, = json.loads(listed.stdout)["topics"]
+        self.assertEqual((listed.returncode, topic["name"], "not_counted" in topic, "effects" in topic), (4, "mail", True, False))
+        self.assertIn("cannot count the messages of topic mail in shop", listed.stderr)
 
     def test_a_replica_that_returns_by_a_snapshot_has_the_effects(self):
         with Cluster() as self.cluster:
