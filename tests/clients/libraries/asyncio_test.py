@@ -56,6 +56,15 @@ class CallsTest(JobCase):
                 await call
 
     @in_loop
+    async def test_batches_continue_after_single_changes(self, db, relay):
+        async with db.watch() as watch:
+            await watch.start()
+            await db.commit(put("a", ""), put("b", ""))
+            self.assertEqual((await anext(watch)).key, b"a")
+            rest, _ = await anext(watch.batches())
+            self.assertEqual([it.key for it in rest], [b"b"])
+
+    @in_loop
     async def test_streams_survive_canceled_waits_and_stop_at_close(self, db, relay):
         threads = set(threading.enumerate())
         watch, consumer, leaders = db.watch("k"), db.consume("mails"), db.observe("lock")

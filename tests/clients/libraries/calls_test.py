@@ -158,6 +158,19 @@ class CallsTest(LibraryCase):
         self.assertEqual(batch, changes[1:])
         self.assertTrue(start < first < second <= resolved)
 
+    def test_a_watch_is_an_iterator(self):
+        with self.db.watch() as watch:
+            watch.start()
+            at = self.db.commit(*(lightcone.put(key, "") for key in "abcde"))
+            self.assertEqual([next(watch).key, next(iter(watch)).key], [b"a", b"b"])
+            self.db.put("f", "")
+            self.assertEqual([it.key for it in itertools.islice(watch, 1)], [b"c"])
+            batches = watch.batches()
+            rest, resolved = next(batches)
+            self.assertEqual(([it.key for it in rest], resolved >= at), ([b"d", b"e"], True))
+            self.assertEqual(next(watch).key, b"f")
+        self.assertEqual(next(watch, "end"), "end")
+
     def test_closing_ends_streams_and_refuses_calls(self):
         self.db.commit(emit("mails", "k"))
         ready = threading.Barrier(3, timeout=120)

@@ -201,7 +201,7 @@ class Watch(Stream[Change]):
 
     def __init__(self, core: Feed) -> None:
         super().__init__(core)
-        self._core = core
+        self._core, self._items = core, core.unread
 
     start = awaitable(Feed.start)
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Change streams. Each change arrives once, in commit order, even across node failures."""
+import collections
 import itertools
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -54,6 +55,7 @@ class Feed(Resumable):
         request.cursors = True
         self._unresolved: list[Change] = []
         self._start: int | None = None
+        self.unread: collections.deque[Change] = collections.deque()  # the rest of the batch that is being read change by change
 
     def _resume(self) -> pb.WatchRequest:
         self._unresolved = []  # The new stream sends them again.
@@ -68,6 +70,9 @@ class Feed(Resumable):
         return self._start
 
     async def next_batch(self) -> Batch | None:
+        if rest := list(self.unread):
+            self.unread.clear()
+            return rest, self._request.after
         try:
             if (response := await self._receive()) is None:
                 return None
@@ -90,8 +95,8 @@ class Feed(Resumable):
         return None if batch is None else batch[0]
 
 
-class Watch:
-    """A change stream. Iterate it or `batches()` once; it then closes."""
+class Watch(Iterator[Change]):
+    """An iterator over changes. It closes after an error, after a loop over `batches()`, or when it is no longer referenced."""
 
     def __init__(self, core: Feed) -> None:
         self._core = core
@@ -104,9 +109,17 @@ class Watch:
             while (batch := run(self._core.next_batch())) is not None:
                 yield batch
 
-    def __iter__(self) -> Iterator[Change]:
-        for changes, _ in self.batches():
-            yield from changes
+    def __next__(self) -> Change:
+        unread = self._core.unread
+        try:
+            while not unread:
+                if (changes := run(self._core.next())) is None:
+                    raise StopIteration
+                unread.extend(changes)
+        except BaseException:  # After an interrupt, a response may be lost, so the watch must not continue.
+            self.close()
+            raise
+        return unread.popleft()
 
     def close(self) -> None:
         """Closes the watch, from any thread. A loop stops after its current batch."""
