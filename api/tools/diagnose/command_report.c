@@ -49,6 +49,7 @@ static enum cli_exit read_cluster(struct cli *cli, struct report *report) {
     struct err err = {0};
     if (node_targets_find(cli, &targets, &err) == STATUS_OK || targets.count > 0) {
         if (targets.is_list_stale) { cli_warn(cli, NODE_TARGETS_STALE); }
+        node_targets_add_to_report(&targets, report);
         read_nodes(&targets, report);
     } else if (cli->args.operand_count > 0) {
         cli_warn(cli, "using only the saved logs: %s", err.message);

@@ -242,6 +242,7 @@ enum status debug_collect(struct bundle *bundle, struct err *err) {
         add_failure(bundle, "cluster", err);
         st = STATUS_OK;
     }
+    node_targets_add_to_report(&targets, bundle->report);
     add_nodes(bundle, &targets);
     return st;
 }

@@ -33,6 +33,8 @@ struct node_targets {
 // Fails if there is no catalog to read, but may still find some. Connects cli->session,
 // which must be located, but reports nothing.
 NODISCARD enum status node_targets_find(struct cli *cli, struct node_targets *out, struct err *err);
+struct report;
+void node_targets_add_to_report(const struct node_targets *self, struct report *report);
 // Like call_try, on this node.
 void *node_target_call(const struct node_target *self, struct call *call);
 

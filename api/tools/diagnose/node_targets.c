@@ -3,6 +3,7 @@
 // the node itself. NodeInspect identifies a node without the catalog or the shard loop.
 #include "api/toolkit/session/call.h"
 #include "api/tools/diagnose/diagnose.h"
+#include "api/tools/diagnose/report/report.h"
 
 #include <string.h>
 
@@ -72,4 +73,10 @@ enum status node_targets_find(struct cli *cli, struct node_targets *out, struct 
     *out = (struct node_targets){.list = st == STATUS_OK ? list : NULL};
     find_targets(out, session);
     return st;
+}
+
+void node_targets_add_to_report(const struct node_targets *self, struct report *report) {
+    for (size_t i = 0; i < self->count && !self->is_list_stale; i++) {
+        report_add_member(report, self->items[i].id);
+    }
 }

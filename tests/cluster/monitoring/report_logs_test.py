@@ -398,6 +398,39 @@ class OverlapTest(LogsCase):
         self.assertEqual(report["faults"] + report["recoveries"] + report["missing_logs"], [])
         self.assertEqual(periods(self.report(nodes=[1, 2])["missing_logs"]), [("missing", [3], 0, 100)])
 
+    def outages(self, *arguments: str, **more: object) -> list[tuple[object, ...]]:
+        report = self.report(*arguments, **more)
+        return [it for it in periods(report["faults"] + report["missing_logs"]) if it[1] == [3]]
+
+    def forget(self, gone: int, start: int, *nodes: int) -> None:
+        for node in nodes:
+            self.logs.erase(node, start)
+            for at in range(start + 1, END, 60):
+                self.logs.add(node, at, "node.alive", peers=",".join(str(it) for it in self.logs.others(node) if it != gone), lines="LINES")
+
+    # Regression: it stayed down, and its log stayed missing, since no peer dropped it while running.
+    def test_a_node_that_was_abandoned_before_a_restart(self):
+        self.logs.erase(3, 100)
+        self.forget(3, 300, 1, 2)
+        for node in 1, 2:
+            self.logs.closed(node, 3, 100)
+            self.logs.silent(node, 3, 100, None)
+            self.logs.add(node, 250, "daemon.stopping")
+            self.logs.add(node, 300, "node.core.started", boot=2)
+        self.logs.add(1, 200, "node.abandoned", subject=3)
+        self.assertEqual(self.outages(nodes=[1, 2]), [("down", [3], 100, 200), ("missing", [3], 0, 200)])
+        self.assertIn("Node 3 was then decommissioned", self.report(nodes=[1, 2])["faults"][0]["text"])
+
+    # Regression: a peer that had not learned of the decommission kept the node a member.
+    def test_a_decommission_that_a_peer_has_missed(self):
+        self.logs.erase(3, 100)
+        self.logs.add(3, 100, "daemon.stopping")
+        self.logs.silent(2, 3, 100, None)
+        self.forget(3, 200, 1)
+        self.logs.add(1, 200, "operations.node", subject=3, to="decommissioned")
+        self.assertEqual(self.outages(), [("stopped", [3], 100, 200)])
+        self.assertEqual(self.outages("--from", f"{datetime.datetime.fromtimestamp(EPOCH + 500, datetime.timezone.utc):%FT%TZ}", nodes=[1, 2]), [])
+
     def restart_all(self):
         for node in 1, 2, 3:
             self.logs.crash(node, 150, 200)

@@ -4,6 +4,7 @@ import contextlib
 import json
 import pathlib
 import re
+import shutil
 import threading
 import time
 import unittest
@@ -292,6 +293,19 @@ class ActionsTest(ReportCase):
         wait(lambda: re.search(expected, run("report"), re.DOTALL), 30, run("report"))
         texts = [action["text"] for action in self.report()["actions"]]
         self.assertEqual([sum(text.startswith(f"Keyspace shop was {what}") for text in texts) for what in ("restored", "deleted")], [1, 1])
+
+    # Regression: its shutdown never ended if the other logs began after the decommission.
+    def test_a_decommission_that_no_log_shows(self) -> None:
+        self.cluster = self.enterContext(Cluster(2)).found(replicas=1)
+        kept, gone = (self.cluster.node_ids()[number] for number in (1, 2))
+        gone.stop()
+        cli("node", "decommission", "2", "--wait", address=kept.rpc, timeout=120)
+        kept.stop()
+        shutil.rmtree(kept.data / "events")
+        kept.start()
+        wait(lambda: cli("node", "list", address=kept.rpc, check=False).returncode == 0, 60, "the restart")
+        report = self.report("--live", gone.log)
+        self.assertEqual([it["text"] for it in report["faults"] + report["missing_logs"] if it["nodes"] == [2]], [])
 
     def test_an_action_that_timed_out_is_listed(self):
         # Regression: only successful requests were logged, although one that times out may still commit.

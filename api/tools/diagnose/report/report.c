@@ -50,6 +50,10 @@ void report_add_absent(struct report *self, uint32_t node, const char *why) {
     found->absent = mem_strdup(why);
 }
 
+void report_add_member(struct report *self, uint32_t node) {
+    report__set_add(&self->members, node);
+}
+
 // Bounds that were not given are those of the logs.
 static void settle_period(struct report *self) {
     const int64_t start = self->logs_end != 0 ? self->logs_start : (int64_t)report_window_now_us();
@@ -159,6 +163,7 @@ json_t *report_finish(struct report *self) {
     mem_free(self->seen);
     self->seen = NULL;
     report__pair_facts(self);
+    report__infer_removals(self);
     settle_period(self);
     json_t *result = json_pack("{s:n}", "summary");
     report__set_time(result, "from", self->from);

@@ -42,6 +42,8 @@ void report_destroy(struct report *self);
 NODISCARD enum status report_read(struct report *self, const struct report_source *source,
                                   struct err *err);
 void report_add_absent(struct report *self, uint32_t node, const char *why);
+// Call it for all of the cluster's present nodes, or for none. The others were decommissioned.
+void report_add_member(struct report *self, uint32_t node);
 // Call it once. docs/how-to/debug-bundle.md describes the result.
 json_t *report_finish(struct report *self);
 

@@ -161,7 +161,7 @@ static void list_peers(struct report *self, struct report_stream *stream,
     for (uint32_t i = 0; i < stream->peers.count; i++) {
         if (report__set_has(&peers, stream->peers.nodes[i])) { continue; }
         struct report_node *gone = report__node(self, stream->peers.nodes[i]);
-        gone->removed_at = MAX(gone->removed_at, line->time_us);
+        gone->dropped_at = MAX(gone->dropped_at, line->time_us);
     }
     stream->peers = peers;
 }
@@ -315,8 +315,20 @@ static void on_event(struct report *self, const struct report_stream *stream,
     }
 }
 
+// Peers that are down or cut off go on naming such a node, so their lists are weaker evidence.
+static void note_removal(struct report *self, const struct report_line *line) {
+    const bool removes = slice_equal(line->event, SLICE_LITERAL("operations.node"))
+                             ? report_line_has(line->fields, "to", "decommissioned")
+                             : slice_equal(line->event, SLICE_LITERAL("node.abandoned"));
+    if (!removes) { return; }
+    const uint32_t id = (uint32_t)report_line_number(line->fields, "subject");
+    const int64_t time = MIN(report__removed_at(self, id), line->time_us);
+    report__node(self, id)->removed_at = time;
+}
+
 static void on_action(struct report *self, struct report_fact fact,
                       const struct report_line *line) {
+    note_removal(self, line);
     fact.count = (uint32_t)report_line_number(line->fields, "suppressed");
     if (fact.count > 0) { fact.from -= REPORT_SECOND; }
     add_fact(self, fact.count > 0 ? REPORT_DROPPED : REPORT_ACTION, fact, line);

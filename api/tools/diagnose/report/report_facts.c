@@ -27,10 +27,36 @@ struct report_node *report__node(struct report *self, uint32_t id) {
 
 int64_t report__removed_at(const struct report *self, uint32_t id) {
     REPORT_EACH (node, self->nodes) {
-        // A damaged line may have left out a node that is named again later.
-        if (node->id == id && node->removed_at > node->named_at) { return node->removed_at; }
+        if (node->id == id && id != 0 && node->removed_at != 0) { return node->removed_at; }
     }
     return REPORT_NEVER;
+}
+
+// Returns the last time at which the logs show the node running, or as a member.
+static int64_t last_seen(const struct report *self, const struct report_node *node) {
+    int64_t time = MAX(1, MAX(node->named_at, node->log_to));
+    REPORT_EACH (silence, self->facts[REPORT_SILENCE]) {
+        if (silence->peer == node->id) { time = MAX(time, silence->to); }
+    }
+    return time;
+}
+
+// An outdated catalog lacks a new node too, but its peers keep naming that one.
+static bool is_former_member(const struct report *self, const struct report_node *node) {
+    return self->members.count > 0 && !report__set_has(&self->members, node->id) &&
+           node->named_at + REPORT_QUIET < self->logs_end;
+}
+
+void report__infer_removals(struct report *self) {
+    REPORT_EACH (node, self->nodes) {
+        if (node->removed_at != 0) { continue; }
+        // A damaged line may have left out a node that is named again later.
+        if (node->dropped_at > node->named_at) {
+            node->removed_at = node->dropped_at;
+        } else if (is_former_member(self, node)) {
+            node->removed_at = last_seen(self, node);
+        }
+    }
 }
 
 // Nodes write only printable ASCII, so anything else is damage.

@@ -120,6 +120,22 @@ static void add_region_entry(const struct report *self, json_t *list, json_t *fa
     json_decref(whole.text);
 }
 
+// A node's faults end when it is decommissioned. Returns false if this one began later.
+static bool limit_to_membership(const struct report *self, struct report_fault *fault) {
+    if (fault->nodes.count != 1) { return true; }
+    const int64_t removed_at = report__removed_at(self, fault->nodes.nodes[0]);
+    if (fault->from >= removed_at) { return false; }
+    if (fault->to >= removed_at) {
+        json_t *text = fault->text;
+        fault->text = json_sprintf("%s Node %u was then decommissioned.", json_string_value(text),
+                                   fault->nodes.nodes[0]);
+        json_decref(text);
+        fault->to = removed_at;
+        fault->open = false;
+    }
+    return true;
+}
+
 json_t *report__faults(struct report *self) {
     report__find_outages(self);
     report__sort_faults(self);
@@ -128,13 +144,10 @@ json_t *report__faults(struct report *self) {
     report__sort_faults(self);
     json_t *list = json_array();
     REPORT_EACH (fault, self->faults) {
+        if (!limit_to_membership(self, fault)) { continue; }
         const struct report_fact period = {
             .from = fault->from, .to = fault->to, .open = fault->open};
-        if (!report__may_overlap(self, &period, &fault->nodes) ||
-            (fault->nodes.count == 1 &&
-             fault->from >= report__removed_at(self, fault->nodes.nodes[0]))) {
-            continue;
-        }
+        if (!report__may_overlap(self, &period, &fault->nodes)) { continue; }
         if (json_array_size(list) == LISTED_MAX) {
             self->known_until = MIN(self->known_until, fault->from);
         }

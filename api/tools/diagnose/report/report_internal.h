@@ -153,7 +153,8 @@ struct report_node {
     int64_t listed_from;     // the first and last `node.alive` that names it; 0 = none
     int64_t listed_to;
     int64_t named_at;    // the last one from a peer
-    int64_t removed_at;  // when a peer stopped naming it; 0 = never
+    int64_t dropped_at;  // when a peer stopped naming it; 0 = never
+    int64_t removed_at;  // when it was decommissioned; 0 = never
     char *absent;        // why its log could not be fetched
     json_t *region;      // NULL = unknown
     int64_t located_at;  // the line that gave it
@@ -186,6 +187,7 @@ struct report {
         struct report_node items[REPORT_NODES_MAX];  // ascending
         size_t count;
     } nodes;
+    struct report_set members;  // now, according to the catalog; empty = unknown
     struct report_facts facts[REPORT_FACT_KIND_COUNT];
     int64_t leader_changes;
     int64_t elections_suppressed;  // by the rate limit
@@ -212,6 +214,8 @@ char *report__copy_line(struct slice text);
 // Takes the fact's line.
 void report__take_fact(struct report *self, enum report_fact_kind kind, struct report_fact fact);
 void report__pair_facts(struct report *self);
+// Estimates when nodes were decommissioned, where no line says so. Call after report__pair_facts.
+void report__infer_removals(struct report *self);
 // Call after a run was extended.
 void report__extend_open_facts(struct report *self);
 int report__by_rank(const void *left, const void *right);

@@ -62,9 +62,12 @@ static void add_gap(const struct report *self, json_t *list, const struct report
             node->id);
     } else {
         reason = runs.count > 0 ? "gap" : "absent";
-        text = report__sentence(
-            "there is no log of node %u%s%s%s.", node->id, runs.count > 0 ? " for this period" : "",
-            node->absent != NULL ? ": " : "", node->absent != NULL ? node->absent : "");
+        const char *when = runs.count > 0          ? " for this period"
+                           : node->removed_at != 0 ? " from before it was decommissioned"
+                                                   : "";
+        text = report__sentence("there is no log of node %u%s%s%s.", node->id, when,
+                                node->absent != NULL ? ": " : "",
+                                node->absent != NULL ? node->absent : "");
     }
     cli_json_string(entry, "reason", reason);
     (void)json_object_set_new(entry, "text", text);
@@ -89,9 +92,9 @@ static struct report_fact membership(const struct report *self, const struct rep
     struct report_fact period = {.node = node->id,
                                  .from = MIN(self->from, self->logs_start),
                                  .to = MIN(MAX(self->to, self->logs_end), self->known_until)};
-    if (node->listed_from == 0) { return period; }
     const int64_t removed_at = report__removed_at(self, node->id);
     period.to = MIN(period.to, removed_at);
+    if (node->listed_from == 0) { return period; }
     REPORT_EACH (other, self->nodes) {
         if (other->listed_from == 0) { continue; }
         if (other->listed_from + REPORT_REACTION < node->listed_from) {
