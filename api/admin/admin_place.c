@@ -147,11 +147,13 @@ static Lightcone__V1__ShardPlan *plan_of(struct admin_call *call,
     plan->steps = admin__alloc(call, PLAN_STEPS_MAX * sizeof(*plan->steps));
     plan->blockers = admin__alloc(call, PLAN_STEPS_MAX * sizeof(*plan->blockers));
     find_steps(call, shard, plan);
+    const struct operations *operations = node_core_operations(admin__core(call));
+    const struct operations_listener listener = {&(struct plan_listener){call, plan},
+                                                 .blocker = add_blocker};
+    operations_check_residency(operations, &call->place, &listener);
     check_newcomers(call, shard, plan);
     check_margin(call, shard, plan);
-    struct plan_listener listener = {call, plan};
-    operations_check_hosts(node_core_operations(admin__core(call)), &call->place,
-                           &(struct operations_listener){&listener, .blocker = add_blocker});
+    operations_check_hosts(operations, &call->place, &listener);
     return plan;
 }
 

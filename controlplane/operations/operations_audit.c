@@ -4,6 +4,8 @@
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
 
+#include <inttypes.h>
+
 bool operations__violates_regions(const struct operations_view *view,
                                   const struct shard_descriptor *shard) {
     const struct catalog_keyspace *keyspace = operations__keyspace(view->operations, shard);
@@ -12,6 +14,41 @@ bool operations__violates_regions(const struct operations_view *view,
         operations__members(view, shard, SHARD_VOTER) |
         (operations__members(view, shard, SHARD_LEARNER) & ~operations__readers(view, shard).nodes);
     return (members & ~operations__nodes_in(view, keyspace->policy.allowed)) != 0;
+}
+
+const struct catalog_node *operations__added_outside(const struct operations_view *view,
+                                                     const struct shard_descriptor *shard,
+                                                     uint64_t voters, uint64_t learners) {
+    struct operations_desired desired;
+    operations__desired(view, shard, &desired);
+    const uint64_t voting = operations__members(view, shard, SHARD_VOTER);
+    const uint64_t may_learn = voting | operations__members(view, shard, SHARD_LEARNER) |
+                               operations__readers(view, shard).nodes;
+    const uint64_t added = ((voters & ~voting) | (learners & ~may_learn)) & desired.outside;
+    return added != 0 ? view->places[operations__first(added)].node : NULL;
+}
+
+void operations_check_residency(const struct operations *self,
+                                const struct catalog_place_shard *place,
+                                const struct operations_listener *listener) {
+    struct operations_view *view = operations__view_of_nodes(self);
+    uint64_t voters = 0;
+    uint64_t learners = 0;
+    for (uint32_t i = 0; i < place->target_count; i++) {
+        const struct shard_target *target = &place->targets[i];
+        *(target->role == SHARD_VOTER ? &voters : &learners) |=
+            operations__set_of(view, target->node);
+    }
+    const struct catalog_node *node = operations__added_outside(
+        view, catalog_shard(self->catalog, place->shard), voters, learners);
+    if (node != NULL) {
+        operations__say(listener->blocker, listener->ctx,
+                        "node %" PRIu32
+                        " is outside the keyspace's --regions; choose another node, "
+                        "or first allow its region with `keyspace alter`",
+                        node->id.v);
+    }
+    mem_free(view);
 }
 
 static void audit_hosts(const struct operations_view *view, const struct shard_descriptor *shard,

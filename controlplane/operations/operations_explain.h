@@ -52,6 +52,10 @@ void operations_check_voters(const struct operations *self, const struct catalog
 // Reports as a blocker that new members for an existing shard needlessly have a quorum on one host.
 void operations_check_hosts(const struct operations *self, const struct catalog_place_shard *place,
                             const struct operations_listener *listener);
+// Reports as a blocker that an existing shard would get a replica outside its keyspace's regions.
+void operations_check_residency(const struct operations *self,
+                                const struct catalog_place_shard *place,
+                                const struct operations_listener *listener);
 // Returns whether the node is unreachable or has a bad disk.
 bool operations_is_unfit(const struct operations *self, struct node_id node);
 // FAILED_PRECONDITION: a region in this list of a policy has no node.

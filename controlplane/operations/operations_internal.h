@@ -385,6 +385,11 @@ const struct catalog_keyspace *operations__strictest(const struct catalog *catal
 // Returns whether a member other than a read replica is outside the allowed regions.
 bool operations__violates_regions(const struct operations_view *view,
                                   const struct shard_descriptor *shard);
+// Returns a node that would become a voter, or a learner other than a read replica, in a region
+// that a repair may not use; NULL if there is none. Members that are outside already may stay.
+const struct catalog_node *operations__added_outside(const struct operations_view *view,
+                                                     const struct shard_descriptor *shard,
+                                                     uint64_t voters, uint64_t learners);
 // Returns whether the shard's voters violate a survival goal other than `auto`.
 bool operations__violates_goal(const struct operations_view *view,
                                const struct shard_descriptor *shard);

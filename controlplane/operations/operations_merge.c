@@ -162,6 +162,10 @@ enum status operations__check_merge(const struct operations_view *view,
     struct operations_plan plan;
     follow(view, right, left, &plan);
     const char *why = obstacle(view, right);
+    if (why == NULL && operations__added_outside(view, right, plan.voters, plan.learners) != NULL) {
+        why =
+            "the left shard has a replica outside the keyspace's --regions, which must move first";
+    }
     if (why == NULL && plan.blocked) { why = plan.why; }
     return why == NULL ? STATUS_OK : err_set(err, STATUS_FAILED_PRECONDITION, "%s", why);
 }

@@ -71,14 +71,37 @@ class ReadReplicasTest(unittest.TestCase):
         self.assertNotIn(", read regions", self.cli("keyspace", "alter", "t", "--read-regions", "none", "--wait"))
         self.assertEqual(self.learners(), [])
 
-    def test_a_voter_is_moved_to_the_read_region_and_back(self) -> None:
-        shard = self.shards()[0].id
-        home = [number for number, node in self.nodes.items() if node in self.home]
-        far = next(number for number, node in self.nodes.items() if node in self.far and number not in self.learners())
-        self.cli("shard", "place", shard, "--voters", ",".join(map(str, [*home[:2], far])), "--wait")
+    # Regression: these requests were carried out.
+    def test_no_replica_is_added_outside_the_regions(self) -> None:
+        left = self.shards()[0].id
+        one, two, three = (number for number, node in self.nodes.items() if node in self.home)
+        reader, = self.learners()
+        spare, = set(self.nodes) - {one, two, three, reader}
+        refusal = "node {} is outside the keyspace's --regions".format
+        for more in (), ("--plan",):
+            self.assertIn(refusal(spare), self.cli("shard", "move", left, "--from", three, "--to", spare, *more, code=1))
+        self.assertIn(refusal(reader), self.cli("shard", "place", left, "--voters", f"{one},{two},{reader}", code=1))
+        self.cli("shard", "move", left, "--from", reader, "--to", spare, "--wait")
+        self.cli("keyspace", "alter", "t", "--regions", "any", "--read-regions", "none", "--wait")
+        self.cli("cluster", "settings", "repair=off", "balance=off", "merges=off")
+        self.cli("shard", "split", left, "m")
+        wait(lambda: len(self.shards()) == 2, 60, "the split")
+        self.cli("shard", "place", left, "--voters", spare, "--wait")
+        self.cli("shard", "place", self.shards()[1].id, "--voters", one, "--wait")
+
+        # A replica that is outside already may stay, or move back.
+        self.cli("keyspace", "alter", "t", "--regions", "home")
         self.assertIn("1 shard has a replica outside --regions", self.cli("keyspace", "show", "t"))
-        self.cli("shard", "move", shard, "--from", far, "--to", home[2], "--wait")
+        self.assertIn(refusal(reader), self.cli("shard", "place", left, "--voters", spare, "--learners", reader, code=1))
+        self.assertIn("outside the keyspace's --regions", self.cli("shard", "merge", left, code=1))
+        self.cli("shard", "place", left, "--voters", f"{one},{two},{spare}", "--wait")
+        self.cli("shard", "move", left, "--from", spare, "--to", three, "--wait")
         self.assertNotIn("outside --regions", self.cli("keyspace", "show", "t"))
+
+        # Like a repair, a move stays in the shard's present regions if the listed ones have no node.
+        self.cli("keyspace", "alter", "t", "--regions", "mars")
+        self.cli("shard", "move", self.shards()[1].id, "--from", one, "--to", two, "--wait")
+        self.assertIn(refusal(spare), self.cli("shard", "move", left, "--from", three, "--to", spare, code=1))
 
     def test_an_isolated_region_serves_reads_up_to_the_maximum_age(self) -> None:
         learner = self.nodes[self.learners()[0]]
