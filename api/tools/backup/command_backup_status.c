@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows the backups that the alert monitors, and ends that.
 #include "api/toolkit/base/cli.h"
+#include "api/toolkit/base/parallel.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/base/wait.h"
 #include "api/toolkit/session/columns.h"
@@ -55,22 +56,35 @@ static bool may_be_running(struct visit *self, const char *name, const json_t *i
     return true;
 }
 
-static enum status visit_keyspace(struct visit *self, const struct session *session,
-                                  const char *name, struct err *err) {
-    json_t *list = backup_alert_list(session, err);
-    enum status st = list != NULL ? STATUS_OK : err->status;
+struct listing {
+    struct session session;
+    const char *name;
+    json_t *backups;  // NULL after a failure
+    struct err err;
+};
+
+static void list_backups(void *listings, size_t index) {
+    struct listing *it = (struct listing *)listings + index;
+    it->backups = backup_alert_list(&it->session, &it->err);
+}
+
+static enum status visit_keyspace(struct visit *self, const struct listing *listing,
+                                  struct err *err) {
+    const json_t *list = listing->backups;
+    const char *name = listing->name;
+    *err = listing->err;
+    enum status st = err->status;
     for (size_t i = 0; i < json_array_size(list) && st == STATUS_OK; i++) {
         json_t *it = json_array_get(list, i);
         const uint64_t id = strtoull(backup_json_text(it, "id"), NULL, 16);
         if (self->id != 0 && self->id != id) { continue; }
         if (self->stops && self->id == 0 && may_be_running(self, name, it)) { continue; }
-        if (self->stops) { st = retain_release(session, id, err); }
+        if (self->stops) { st = retain_release(&listing->session, id, err); }
         if (st == STATUS_OK) { add_row(self, name, json_incref(it)); }
     }
     if (!self->stops && json_array_size(list) == 0) {
         add_row(self, name, json_pack("{s:s}", "kind", list != NULL ? "none" : "unknown"));
     }
-    json_decref(list);
     return st;
 }
 
@@ -86,12 +100,19 @@ static enum status visit_all(struct visit *self, const struct session *session, 
     self->is_undecided = false;
     Lightcone__V1__KeyspaceListResponse *list = CALL(session, KeyspaceList, NULL, err, CALL_RETRY);
     if (list == NULL) { return err->status; }
-    enum status st = STATUS_OK;
-    for (size_t i = 0; i < list->n_keyspaces && st == STATUS_OK; i++) {
+    struct listing *listings = arena_alloc(list->n_keyspaces + 1, sizeof(*listings));
+    size_t count = 0;
+    for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];
-        const struct session target = {session->client, .keyspace = it->id};
         if (!is_named(it, args_operand(&self->cli->args, 0))) { continue; }
-        st = visit_keyspace(self, &target, it->name, err);
+        listings[count++] =
+            (struct listing){{session->client, .keyspace = it->id}, .name = it->name};
+    }
+    parallel_for(count, list_backups, listings);
+    enum status st = STATUS_OK;
+    for (const struct listing *it = listings; it < listings + count; it++) {
+        if (st == STATUS_OK) { st = visit_keyspace(self, it, err); }
+        json_decref(it->backups);
         if (backup_is_unavailable(st)) {
             cli_warn(self->cli, "warning: keyspace %s is unavailable: %s", it->name, err->message);
             self->failed++;
