@@ -214,6 +214,14 @@ class FollowerTest(CatalogCase):
         self.assertEqual(self.restore_all(migrated, "--resume", "--replace", code=4)[0], {})
         self.assertEqual(self.restore("shop", after), ("after", ""))
 
+    # Regression: it advised raising --retention, although the swap had ended the history.
+    def test_a_follower_blames_no_retention_for_a_swap(self):
+        self.create("shop", "v2")
+        follower = Follower(self, "--all", interval="2m").saves("shop").saves("v2")
+        self.rename("v2", "shop", "--replace")
+        follower.says("starting a new chain")
+        self.assertNotIn("retention", follower.err.read_text())
+
     # Regression: the pin was released although the swap failed, which left a gap in the log.
     def test_a_refused_swap_keeps_the_pin(self):
         self.create("shop", "v2")
@@ -1038,6 +1046,24 @@ class AlertTest(CatalogCase):
         self.node.environment = {"LD_PRELOAD": SHIM, "CLOCK_SHIM_OFFSET_S": str(days * 86400)}
         self.node.start()
         self.cluster.wait_until_whole()
+
+    # Regression: each keyspace was asked only after the one before it had answered.
+    def test_status_asks_all_keyspaces_at_once(self):
+        self.create("a", "b", "c")
+        asked = set()
+
+        def stops(method, message):
+            if method == "ShardRetain":
+                asked.add(pb.ShardRetainRequest.FromString(message).keyspace_id)
+            return method == "ShardRetain"
+        with Breakpoint(self.node.rpc, stops) as proxy:
+            line = [LIGHTCONE, "--address", proxy.address, "--timeout", "5m", "--format", "json", "backup", "status"]
+            process = self.enterContext(subprocess.Popen(line, stdout=subprocess.PIPE))
+            self.addCleanup(process.kill)
+            wait(lambda: len(asked) == 3, 30, "a request for each keyspace")
+            proxy.release()
+            rows = json.loads(process.communicate(timeout=60)[0])["backups"]
+        self.assertEqual([(it["keyspace"], it["kind"]) for it in rows], [(name, "none") for name in "abc"])
 
     # Regression: the alert cleared when the pin expired, after seven days.
     def test_the_lag_outlasts_the_pin(self):

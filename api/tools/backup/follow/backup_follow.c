@@ -85,7 +85,7 @@ static void add_change(struct segment *self, const struct lc_row *row) {
 static enum status add_changes(struct segment *self, struct lc_watch *watch, struct err *err) {
     struct lc_changes changes;
     const uint64_t idle_at = lc_watch_idle_at(watch);
-    const enum status st = lc_watch_next(watch, WAIT_MS, &changes, err);
+    const enum status st = explain(lc_watch_next(watch, WAIT_MS, &changes, err), err);
     if (st != STATUS_OK) { return st; }
     for (uint32_t i = 0; i < changes.count; i++) {
         add_change(self, &changes.items[i].row);
