@@ -51,6 +51,7 @@ static void start(struct runner *self, struct slot *slot, const Lightcone__V1__J
     slot->arena = arena_steal();
     arena_adopt(own);
     worker->stopping = false;
+    worker->restarts = false;
     worker->is_evicted = false;
     worker->done = false;
     if (slot->retry.failures == 0) { cli_warn(self->cli, "job %s: starting", job->name); }
@@ -71,7 +72,11 @@ static void reap(struct runner *self, struct slot *slot) {
     }
     arena_adopt(slot->arena);
     slot->is_running = false;
-    self->held_count--;
+    self->held_count -= worker->claim.lock == NULL;
+}
+
+static bool is_held(const struct slot *slot) {
+    return slot->is_running || slot->worker.claim.lock != NULL;
 }
 
 static bool may_run(const struct runner *self, const Lightcone__V1__Job *job) {
@@ -111,7 +116,8 @@ static void tend(struct runner *self, struct slot *slot, const Lightcone__V1__Jo
         reap(self, slot);
     } else if (slot->is_running && is_known) {
         if (job != NULL && !proto_job_may_run_in(job, self->region)) { worker->is_evicted = true; }
-        if (!is_wanted || has_changed(job, worker->job)) { worker->stopping = true; }
+        worker->restarts = is_wanted && has_changed(job, worker->job);
+        if (!is_wanted || worker->restarts) { worker->stopping = true; }
     } else if (!slot->is_running && worker->claim.lock != NULL) {
         if (is_wanted) {
             start(self, slot, job);
@@ -145,7 +151,7 @@ static void match(struct runner *self, const Lightcone__V1__JobListResponse *lis
             if (list->jobs[i]->id == slot->worker.claim.id) { job = list->jobs[i]; }
         }
         tend(self, slot, job, list != NULL);
-        if (list == NULL || job != NULL || slot->is_running) {
+        if (list == NULL || job != NULL || is_held(slot)) {
             link = &slot->next;
             continue;
         }
@@ -161,7 +167,7 @@ static uint32_t claim_free_jobs(struct runner *self, const Lightcone__V1__JobLis
     const struct wait round = wait_start(IDLE_MS, 0);
     for (size_t i = 0; i < list->n_jobs && !interrupt_came() && !wait_is_over(&round); i++) {
         struct slot *slot = slot_of(self, list->jobs[i]->id);
-        if (!slot->is_running) { claim(self, slot, list->jobs[i]); }
+        if (!is_held(slot)) { claim(self, slot, list->jobs[i]); }
     }
     if (self->held_count > held_before) { return 0; }
     return list->n_jobs > 0 ? STEP_MS : IDLE_MS;

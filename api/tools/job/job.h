@@ -110,9 +110,10 @@ struct job_range job_range_of(const Lightcone__V1__JobSpec *spec);
 
 struct job_worker {
     struct cli *cli;
-    struct job_claim claim;  // taken; the worker releases it
+    struct job_claim claim;  // taken; the worker releases it, and takes it again if it `restarts`
     const Lightcone__V1__Job *job;
     atomic_bool stopping;
+    atomic_bool restarts;    // it is stopping only because the job has changed
     atomic_bool is_evicted;  // its data may no longer be here, so it must not finish its work
     atomic_bool done;
     uint32_t hang_count;  // private: since a day passed without one

@@ -229,6 +229,10 @@ void *job_worker_run(void *ctx) {
     if (worker->err.status != STATUS_OK) { set_problem(&self, worker->err.message); }
     (void)!job_claim_save(&worker->claim, &(struct err){0});
     job_claim_release(&worker->claim);
+    // The next command needs a higher fencing token, so the lock cannot simply be kept.
+    if (worker->restarts && job_claim_take(&worker->claim, 0, &(struct err){0}) != STATUS_OK) {
+        job_claim_release(&worker->claim);
+    }
     for (size_t i = 0; i < 2; i++) {
         if (self.output.fds[i] >= 0) { (void)close(self.output.fds[i]); }
         if (self.reports.fds[i] >= 0) { (void)close(self.reports.fds[i]); }

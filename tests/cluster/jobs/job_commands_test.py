@@ -444,6 +444,20 @@ class CommandsTest(JobCase):
         self.runner()
         self.assert_only_ours()
 
+    # Regression: the runner took the job again only after the nodes had reported that it had no runner.
+    def test_a_job_keeps_its_runner_through_a_rename(self):
+        self.create_feed()
+        runner = self.runner()
+
+        def states_during(old, new):
+            self.catch_up("feed", keyspace=old)
+            before, states = set(children(runner.pid)), set()
+            self.cli(f"keyspace alter {old} --name {new}")
+            wait(lambda: states.add(self.jobs()["feed"]["state"]) or set(children(runner.pid)) - before, 60, "the new command")
+            return states
+        # A node may still read the lock just between its release and its next acquisition.
+        self.assertIn({"running"}, (states_during(*names) for names in (("shop", "a"), ("a", "b"), ("b", "c"))))
+
     def test_commands_keep_their_keyspace_while_the_runner_is_behind(self):
         self.create_each_kind()
         runner = self.runner()
