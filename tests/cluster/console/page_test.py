@@ -13,7 +13,7 @@ from typing import Any
 import grpc
 
 from browser import Browser, isolate_network
-from cluster import LIGHTCONE, LIGHTCONED, Cluster, cli, put, put_request, wait
+from cluster import LIGHTCONE, LIGHTCONED, Cluster, cli, free_ports, put, put_request, wait
 from console import Console
 from ports import dev_port
 from secure import SecureCluster
@@ -355,6 +355,12 @@ class OtherClustersTest(PageCase):
         self.assertEqual(browser.value("document.querySelectorAll('.mark.inner.merges').length"), 1)
         self.assertEqual(browser.complaints(), [])
 
+    # Regression: it named "node undefined".
+    def test_the_heat_map_works_through_a_tunnel(self) -> None:
+        peer, unreachable = (f"127.0.0.1:{port}" for port in free_ports(2))
+        self.open(self.enterContext(Cluster(1, advertise=[(peer, unreachable)])).found().addresses)
+        self.assertEqual(browser.shows("#heat .since", "when (.*) started")[1], "the responding node")
+
     def test_the_page_has_the_rights_of_its_user(self):
         cluster = self.enterContext(SecureCluster(1)).found()
         ada = str(cluster.pki.client("ada"))
@@ -413,11 +419,11 @@ class OneNodeTest(PageCase):
     # Regression: the page had a key parser of its own, which silently found the wrong shard.
     def test_every_key_is_found_as_it_is_printed(self) -> None:
         starts = ['["order",{"int":"1234567890123456789"}]', '["price",{"double":"1.5"}]', '["user",null]',
-                  "\\x20a\\x20", "\\x5b1]", "a\\tm", "b&c=d+e"]
+                  "\\x20a\\x20", "\\x5b1]", "a\\tm", "b&c=d+e", "k\u00a0", "\u3000z"]
         self.lightcone("keyspace", "create", "shop", "--tuples", *(f"--split-at={it}" for it in starts))
         self.open(self.cluster.addresses)
         browser.type("#find", "shop")
-        browser.shows("#pager", "1–8 of 8")
+        browser.shows("#pager", "1–10 of 10")
         self.assertEqual(start_keys(), ["", *starts])
         for key, start in [*zip(starts, starts), ('["order", 1234567890123456788]', ""), ('["order", 1234567890123456789]', starts[0])]:
             browser.type("#find", f"shop {key}")
@@ -452,6 +458,27 @@ class OneNodeTest(PageCase):
         browser.photograph("long-keys")
         browser.click("#heat-keyspace [value=other]")
         wait(lambda: browser.value("document.querySelector('.heat-keys')?.textContent") == "other ", 30, "the heat map of one keyspace")
+
+    # Regression: after a pause, or in a tab that had been hidden, a verdict of any age passed for the current one.
+    def test_an_old_verdict_is_not_shown_as_current(self) -> None:
+        self.open(self.cluster.addresses)
+        browser.shows("#verdict", "^Healthy$")
+        browser.click("#pause")
+        self.cluster.nodes[0].pause()
+        browser.value("(now => { Date.now = () => now() + 3600000; })(Date.now)")
+        verdict = browser.value("document.getElementById('pause').click() ?? document.querySelector('.verdict').textContent")
+        self.assertRegex(verdict, r"The data below is at least \d+ min old")
+        self.assertNotIn("Healthy", verdict)
+        self.cluster.nodes[0].resume()
+        browser.shows("#verdict", "^Healthy$")
+
+    # Regression: the banner kept the last figure of a source that had stopped answering.
+    def test_the_banner_drops_figures_that_it_cannot_refresh(self) -> None:
+        self.open(self.cluster.addresses)
+        browser.shows(".figures", "Requests/s 0 Operations 0 Outbox backlog 0")
+        self.addCleanup(browser.driver.execute_cdp_cmd, "Network.setBlockedURLs", {"urls": []})
+        browser.driver.execute_cdp_cmd("Network.setBlockedURLs", {"urls": [f"*/data/{name}" for name in ("hot", "operations", "outbox")]})
+        browser.shows(".figures", "Requests/s – Operations – Outbox backlog –", 30)
 
     def test_keyspaces_are_created_filtered_and_expanded(self) -> None:
         self.open(self.cluster.addresses)

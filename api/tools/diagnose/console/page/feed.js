@@ -38,9 +38,10 @@ class Feed {
 
   get age() { return Date.now() - this.at; }
   get refused() { return ['PERMISSION_DENIED', 'UNAUTHENTICATED'].includes(this.error?.status); }
-  // An answer is overdue only while the page asks for it.
-  get overdue() { return askingSince !== null && Date.now() - Math.max(this.at, askingSince) > 2 * this.pause + TIMEOUT_MS; }
-  get stale() { return this.data !== null && (this.error !== null || this.overdue); }
+  get ageMax() { return askingSince === null ? Infinity : 2 * this.pause + TIMEOUT_MS; }
+  get stale() { return this.data !== null && (this.error !== null || this.age > this.ageMax); }
+  // After a pause, the data are stale at once, but the answer is not overdue yet.
+  get overdue() { return this.stale && Date.now() - askingSince > this.ageMax; }
   // The data, unless they are too old to rely on.
   get fresh() { return this.stale ? null : this.data; }
 

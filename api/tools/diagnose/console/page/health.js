@@ -32,7 +32,7 @@ function* findings(status) {
     yield finding('unknown', `Node ${id} is not responding to this console`, 'node list');
   }
   for (const [name, what] of Object.entries(CHECKED)) {
-    if (feed(name).error || feed(name).stale) yield finding('unknown', `The state of the ${what} is unknown`);
+    if (feed(name).error || feed(name).overdue) yield finding('unknown', `The state of the ${what} is unknown`);
   }
   for (const topic of topics) {
     const name = `${topic.keyspace} ${topic.name}`;
@@ -55,7 +55,7 @@ function verdict() {
   }
   if (refused) return only('unknown', 'Permission denied', refused.error.message, 'The console requires the operator role.');
   if (source.error) return only('bad', 'The cluster is not responding', source.error.message, source.error.hint, last);
-  if (source.stale) return only('unknown', 'No recent response', last);
+  if (source.stale) return only('unknown', source.overdue ? 'No recent response' : 'Loading…', last);
   if (!source.data) return only('unknown', 'Loading…');
   if (!source.data.initialized) return only('unknown', 'Cluster not initialized', 'The node is running and waiting for `lightcone cluster init`.');
   if (!source.data.node_count) return only('unknown', 'Status incomplete', 'The node has not received the catalog yet.');
@@ -63,7 +63,7 @@ function verdict() {
   const list = [...findings(source.data)].sort((a, b) => levels.indexOf(a.level) - levels.indexOf(b.level));
   if (source.data.findings.some(it => it.check === 'isolation')) return { level: 'bad', title: 'This node is isolated', list };
   if (list[0]?.level in TITLES) return { level: list[0].level, title: TITLES[list[0].level], list };
-  if (checked.some(it => !it.data)) return only('unknown', 'Loading…');
+  if (checked.some(it => !it.fresh)) return only('unknown', 'Loading…');
   return { level: 'good', title: 'Healthy', list: [finding('note', 'All nodes are up, clocks are in sync, and every shard has a quorum.'), ...list] };
 }
 
@@ -71,7 +71,7 @@ const history = [];
 
 function requests() {
   const hot = feed('hot');
-  if (!hot.data) return ['–'];
+  if (!hot.fresh) return ['–'];
   const now = sum(hot.data.shards, shard => shard.reads_per_second + shard.writes_per_second);
   if (history.at(-1)?.at !== hot.at) history.push({ at: hot.at, now });
   if (history.length > HISTORY) history.shift();
@@ -83,8 +83,8 @@ function requests() {
 
 function figures(status) {
   const figure = (name, ...value) => h('div', h('dt', name), h('dd', value));
-  const topics = feed('outbox').data?.topics;
-  const operations = feed('operations').data;
+  const topics = feed('outbox').fresh?.topics;
+  const operations = feed('operations').fresh;
   return [
     figure('Live nodes', status.node_live_count, h('small', ` of ${status.node_count}`)),
     figure('Shards', count(status.shard_count)),

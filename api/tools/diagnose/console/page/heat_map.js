@@ -77,8 +77,9 @@ function readout({ data: { ranges, intervals, interval_ms: intervalMs }, cells, 
 
 function picture(data) {
   // The nodes keep the history in memory.
+  const node = data.node ? `node ${data.node}` : 'the responding node';
   const missing = data.intervals < INTERVALS_MAX &&
-    h('p.caveat.since', `The history begins ${span(data.intervals * data.interval_ms)} ago, when node ${data.node} started.`);
+    h('p.caveat.since', `The history begins ${span(data.intervals * data.interval_ms)} ago, when ${node} started.`);
   if (!data.ranges.length) return [empty('No recent requests, splits or merges.'), missing];
   if (laidOut.data !== data) laidOut = layOut(data);
   const { paths, peak, columns, left, height } = laidOut;

@@ -32,8 +32,9 @@ function merged(shards, catalogue, worst, hot) {
 }
 
 // Takes a shard's id, a part of a keyspace's name, or a keyspace and a key. The command finds the shard of a key.
+// Only ASCII blanks are trimmed, because the command prints other white space in a key as it is.
 function search() {
-  const [, word, wanted] = find.value.trim().match(/^(\S*)\s*(.*)$/s);
+  const [, word, wanted] = find.value.match(/^\s*(\S*)[ \t]*(.*?)[ \t]*$/s);
   return { word, located: wanted ? feed('locate', { keyspace: word, key: wanted }) : null };
 }
 
