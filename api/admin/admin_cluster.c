@@ -22,11 +22,15 @@ static ProtobufCBinaryData cluster_id_field(struct admin_call *call) {
                                  (uint8_t *)(uintptr_t)cluster->cluster.v};
 }
 
-// Every founding member stands in the catalogue: what is created next is placed on all of them.
+// Returns whether the catalog has every initial member, so that a new keyspace can use them all.
 static bool is_founded(struct admin_call *call) {
-    const struct node_core *core = admin__core(call);
-    return core != NULL && catalog_node_count(node_core_catalog(admin__core(call))) >=
-                               node_cluster(call->admin->node)->member_count;
+    if (admin__core(call) == NULL) { return false; }
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    const struct join_cluster *cluster = node_cluster(call->admin->node);
+    for (uint32_t i = 0; i < cluster->member_count; i++) {
+        if (catalog_node(catalog, cluster->members[i].id) == NULL) { return false; }
+    }
+    return true;
 }
 
 static void reply_founded(struct admin_call *call) {

@@ -60,6 +60,15 @@ class FoundTest(unittest.TestCase):
             cluster.wait_until_whole()
             self.assertEqual(len(cluster.node_ids()), 4)
 
+    # Regression: further nodes joined first, so init returned early and called the initial members silent.
+    def test_init_waits_for_the_initial_members_among_more_nodes(self):
+        with Cluster(6) as cluster:
+            first = cluster.nodes[0]
+            request = pb.ClusterInitRequest(replicas=9)
+            wait(lambda: "only 6 of" in first.admin.ClusterInit.future(request, timeout=0.5).details(), 60, "all join requests")
+            response = first.admin.ClusterInit(pb.ClusterInitRequest(replicas=3), timeout=60)
+            self.assertEqual((response.replicas, list(response.missing)), (3, []))
+
     def test_a_silent_seed_needs_a_number(self):
         one, two, three = self.nodes()
         one.start()
