@@ -51,8 +51,8 @@ NODISCARD enum status replica_table_revive(struct replica_table *self, struct sh
 // flush.
 // UNAVAILABLE as replica_table_remove.
 NODISCARD enum status replica_set_aside(struct replica *self);
-// Makes a replica without state hold no keys until it gets a snapshot, and describes it by the range
-// of `current`. Returns false, and does nothing, if it has state or is receiving a snapshot.
+// Makes a replica without state hold no keys until it gets a snapshot. Its descriptor takes the
+// range of `current`. Returns false, and does nothing, if it has state or is receiving a snapshot.
 bool replica_release_keys(struct replica *self, const struct shard_descriptor *current);
 // Closes the replica and keeps its log, so that it can be opened on another state.
 void replica_table_close(struct replica_table *self, struct shard_id shard);
