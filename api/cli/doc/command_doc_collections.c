@@ -45,15 +45,9 @@ struct cursor {
 
 // --- Finding the names
 
-static void set_key(struct buf *out, struct slice key) {
-    buf_reset(out);
-    text_add(out, slice_make((uint8_t[SHARD_KEYSPACE_PREFIX_SIZE]){0}, SHARD_KEYSPACE_PREFIX_SIZE));
-    text_add(out, key);
-}
-
 static void note_key(struct cursor *self, struct slice user_key) {
-    set_key(&self->key, user_key);
-    const struct collection_key key = collection_key_classify(buf_slice(&self->key));
+    const struct collection_key key =
+        collection_key_classify(range_full_key(0, user_key, &self->key));
     struct lc_element name;
     if ((key.kind != COLLECTION_KEY_DOCUMENT && key.kind != COLLECTION_KEY_SCHEMA) ||
         slice_equal(key.root, buf_slice(&self->root)) ||
@@ -61,7 +55,7 @@ static void note_key(struct cursor *self, struct slice user_key) {
         strlen(name.data) != name.size || !utf8_is_valid(slice_make(name.data, name.size))) {
         return;
     }
-    set_key(&self->root, shard_user_key(key.root));
+    (void)range_full_key(0, shard_user_key(key.root), &self->root);
     struct search *search = self->search;
     (void)pthread_mutex_lock(self->range->lock);
     ARRAY_RESERVE(search->items, search->count, search->capacity, 16);
@@ -139,7 +133,7 @@ static enum status search_range(void *search, const struct fan_range *range, str
     for (size_t i = 0; i < 3; i++) {
         buf_init(buffers[i], TEXT_BUF_MAX);
     }
-    set_key(&self.next, slice_compare(range->start, low) > 0 ? range->start : low);
+    (void)range_full_key(0, slice_compare(range->start, low) > 0 ? range->start : low, &self.next);
     enum status st = STATUS_OK;
     for (bool more = true; more && slice_compare(shard_user_key(buf_slice(&self.next)), end) < 0;) {
         st = read_page(&self, end, &more, err);

@@ -8,8 +8,8 @@
 #include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
 #include "api/toolkit/session/columns.h"
+#include "api/toolkit/session/range.h"
 #include "api/toolkit/session/shard_walk.h"
-#include "dataplane/shard/shard.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -74,18 +74,16 @@ static void add_shard(void *ctx, const Lightcone__V1__Shard *shard) {
 
 static enum status add_shard_of_key(struct listing *self, const Lightcone__V1__Keyspace *keyspace,
                                     struct err *err) {
-    const size_t size = SHARD_KEYSPACE_PREFIX_SIZE + self->key->size;
-    uint8_t *key = arena_alloc(size, 1);
-    shard_keyspace_prefix(keyspace->id, key);
-    if (self->key->size > 0) {
-        memcpy(key + SHARD_KEYSPACE_PREFIX_SIZE, self->key->data, self->key->size);
-    }
+    struct buf full;
+    buf_init(&full, TEXT_BUF_MAX);
+    const struct slice key = range_full_key(keyspace->id, buf_slice(self->key), &full);
     Lightcone__V1__ShardListRequest request = LIGHTCONE__V1__SHARD_LIST_REQUEST__INIT;
     request.keyspace_id = keyspace->id;
-    request.resume = (ProtobufCBinaryData){size, key};
+    request.resume = (ProtobufCBinaryData){key.size, (uint8_t *)key.data};
     request.limit = 1;
     const Lightcone__V1__ShardListResponse *page =
         CALL(self->cli->session, ShardList, &request, err);
+    buf_deinit(&full);
     if (page != NULL && page->n_shards > 0) { add_shard(self, page->shards[0]); }
     return err->status;
 }

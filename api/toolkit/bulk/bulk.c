@@ -125,9 +125,8 @@ struct deleting {
 // The node refuses to delete an index entry before its document, or a schema before its entries.
 // They sort in that order, but commits to different shards overtake each other.
 static void await_earlier_parts(struct deleting *self, struct slice key) {
-    self->key.size = SHARD_KEYSPACE_PREFIX_SIZE;
-    text_add(&self->key, key);
-    enum collection_key_kind kind = collection_key_classify(buf_slice(&self->key)).kind;
+    enum collection_key_kind kind =
+        collection_key_classify(range_full_key(0, key, &self->key)).kind;
     if (kind == COLLECTION_KEY_POSITION) { kind = COLLECTION_KEY_ENTRY; }
     if (kind != self->awaited && (kind == COLLECTION_KEY_ENTRY || kind == COLLECTION_KEY_SCHEMA)) {
         pipeline_drain(self->pipeline);
@@ -154,8 +153,6 @@ enum cli_exit bulk_delete(struct cli *cli, const struct session *session, const 
     if (exit != CLI_OK) { return exit; }
     progress_init(&self.progress, cli, "keys deleted");
     buf_init(&self.key, TEXT_BUF_MAX);
-    text_add(&self.key,
-             slice_make((uint8_t[SHARD_KEYSPACE_PREFIX_SIZE]){0}, SHARD_KEYSPACE_PREFIX_SIZE));
     exit = range_walk(
         cli, session, range,
         &(struct range_walk){

@@ -6,6 +6,7 @@
 #include "api/toolkit/base/temp_file.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/session/index_change.h"
+#include "api/toolkit/session/range.h"
 #include "dataplane/base/assert.h"
 #include "txn/collection/collection_key.h"
 #include "txn/collection/collection_schema.h"
@@ -26,11 +27,7 @@ void held_indexes_deinit(struct held_indexes *self) {
 
 // The result points into self->key.
 static struct collection_key classify(struct held_indexes *self, struct slice key) {
-    static const uint8_t any_keyspace[SHARD_KEYSPACE_PREFIX_SIZE];
-    buf_reset(&self->key);
-    text_add(&self->key, slice_make(any_keyspace, sizeof(any_keyspace)));
-    text_add(&self->key, key);
-    return collection_key_classify(buf_slice(&self->key));
+    return collection_key_classify(range_full_key(0, key, &self->key));
 }
 
 // --- Holding

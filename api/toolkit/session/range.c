@@ -8,6 +8,7 @@
 #include "api/toolkit/base/reason.h"
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/formats/rows.h"
+#include "dataplane/shard/shard.h"
 
 #include <string.h>
 
@@ -52,6 +53,15 @@ static void end_at_suffix(struct slice key, uint8_t byte, struct buf *out) {
 
 void range_key_end(struct slice key, struct buf *out) {
     end_at_suffix(key, 0, out);
+}
+
+struct slice range_full_key(uint32_t keyspace, struct slice key, struct buf *out) {
+    uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
+    shard_keyspace_prefix(keyspace, prefix);
+    buf_reset(out);
+    text_add(out, slice_make(prefix, sizeof(prefix)));
+    text_add(out, key);
+    return buf_slice(out);
 }
 
 // No tuple element starts with 0xff. After a string, that byte continues the string.

@@ -36,6 +36,9 @@ void range_deinit(struct range *self);
 void range_prefix_end(struct slice prefix, struct buf *out);
 // The end of the range that holds only `key`.
 void range_key_end(struct slice key, struct buf *out);
+// Replaces `out` with the key as nodes store it, after the prefix of its keyspace, and returns it.
+// Any keyspace will do for collection_key.h, which skips the prefix.
+struct slice range_full_key(uint32_t keyspace, struct slice key, struct buf *out);
 // Refuses a key or prefix that looks like a pattern or a tuple, and so would silently match
 // nothing, unless --literal is set. `text` may be NULL.
 NODISCARD enum cli_exit range_check_match(struct cli *cli, const char *text);
