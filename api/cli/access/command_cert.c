@@ -6,6 +6,7 @@
 #include "api/toolkit/cert/cert.h"
 #include "api/toolkit/session/columns.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/plural.h"
 #include "dataplane/tls/tls_set.h"
 
 #include <inttypes.h>
@@ -257,8 +258,8 @@ static enum cli_exit issue(struct cli *cli, enum tls_kind kind) {
     if (st != STATUS_OK) { return report(&job, st); }
     const struct cert_info *first = &job.list.items[0];
     if (days_left(&job, first) + 1 < request->days) {
-        cli_warn(cli, "the CA expires in %" PRId64 " days, and so do the certificates it signs",
-                 days_left(&job, first));
+        cli_warn(cli, "the CA expires in %" PRId64 " day%s, and so do the certificates it signs",
+                 days_left(&job, first), plural((uint64_t)days_left(&job, first)));
     }
     text_add_string(
         &job.next,

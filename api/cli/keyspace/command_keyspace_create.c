@@ -101,8 +101,8 @@ static enum cli_exit cuts_from_file(struct cli *cli, const char *path, struct cu
     const enum status st = sample_file(&file.rows, &sample, &err);
     if (st == STATUS_OK) { take_cuts(&sample, shards, out); }
     if (st == STATUS_OK && out->count + 1 < shards) {
-        cli_warn(cli, "%zu shards instead of %" PRIu32 ": the file has too few distinct keys",
-                 out->count + 1, shards);
+        cli_warn(cli, "%zu shard%s instead of %" PRIu32 ": the file has too few distinct keys",
+                 out->count + 1, plural(out->count + 1), shards);
     }
     sample_deinit(&sample);
     rows_file_close(&file);

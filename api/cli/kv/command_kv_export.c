@@ -13,6 +13,7 @@
 #include "api/toolkit/session/lifetime.h"
 #include "api/toolkit/session/range.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/plural.h"
 #include "dataplane/shard/shard_keyspace.h"
 
 #include <errno.h>
@@ -116,7 +117,9 @@ static enum cli_exit report(struct cli *cli, struct export *self, enum cli_exit 
         (void)err_set(&err, STATUS_IO, "writing: %s", strerror(self->write_error));
         return cli_fail_err(cli, &err, "the export is incomplete");
     }
-    if (exit == CLI_OK) { cli_note(cli, "%" PRIu64 " rows", self->writer.count); }
+    if (exit == CLI_OK) {
+        cli_note(cli, "%" PRIu64 " row%s", self->writer.count, plural(self->writer.count));
+    }
     return exit;
 }
 

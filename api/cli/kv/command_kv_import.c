@@ -18,6 +18,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/plural.h"
 #include "dataplane/shard/shard_keyspace.h"
 
 #include <inttypes.h>
@@ -274,8 +275,8 @@ static void print_table(struct cli *cli, const struct import *self, const char *
     char rate[TEXT_SIZE];
     char elapsed[TEXT_SIZE];
     (void)fprintf(
-        cli->out, "%s rows, %s, in %s: %s rows/s\n", text_format_count(imported_count(self), rows),
-        units_format_size(stats->bytes, size),
+        cli->out, "%s row%s, %s, in %s: %s rows/s\n", text_format_count(imported_count(self), rows),
+        plural(imported_count(self)), units_format_size(stats->bytes, size),
         units_format_duration((uint64_t)(self->seconds * 1e9), elapsed),
         text_format_count((uint64_t)((double)imported_count(self) / self->seconds), rate));
     (void)fprintf(cli->out, "read as %s\n", read_as);

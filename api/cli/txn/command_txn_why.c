@@ -11,6 +11,7 @@
 #include "api/toolkit/session/gather.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/plural.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -314,7 +315,9 @@ static void say_held(const struct why *self) {
             said++;
         }
     }
-    if (self->held_count > said) { say(self, "And %zu more keys.", self->held_count - said); }
+    if (self->held_count > said) {
+        say(self, "And %zu more key%s.", self->held_count - said, plural(self->held_count - said));
+    }
     buf_deinit(&key);
 }
 

@@ -107,8 +107,8 @@ enum cli_exit bulk_close(struct cli *cli, struct pipeline *pipeline, struct pipe
     if (ok) { return CLI_OK; }
     char message[ERR_MESSAGE_SIZE + 64];
     if (failure.tag != 0) { err_wrap(&failure.err, "row on line %" PRIu64, failure.tag); }
-    (void)snprintf(message, sizeof(message), "%s; %" PRIu64 " other rows were committed",
-                   failure.err.message, out->rows);
+    (void)snprintf(message, sizeof(message), "%s; %" PRIu64 " other %s committed",
+                   failure.err.message, out->rows, out->rows == 1 ? "row was" : "rows were");
     const enum cli_exit exit =
         cli_fail(cli, &(struct cli_error){failure.err.status, .message = message,
                                           .hint = hint_for(failure.err.status)});
@@ -164,7 +164,8 @@ enum cli_exit bulk_delete(struct cli *cli, const struct session *session, const 
     *out_count = stats.rows;
     if (closed != CLI_OK) { return closed; }
     if (exit != CLI_OK) {
-        cli_warn(cli, "%" PRIu64 " keys were deleted before the error", stats.rows);
+        cli_warn(cli, "%" PRIu64 " %s deleted before the error", stats.rows,
+                 stats.rows == 1 ? "key was" : "keys were");
     }
     return exit;
 }

@@ -10,6 +10,7 @@
 #include "api/toolkit/formats/rows_columns.h"
 #include "api/toolkit/formats/rows_internal.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/plural.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -85,7 +86,8 @@ void rows__describe_table(const struct rows *self, struct buf *out) {
     } else if (table->value != NO_COLUMN) {
         text_escape(out, name_of(table, table->value), TEXT_LINE);
     } else if (table->other_count > 0) {
-        text_addf(out, "a JSON object of %zu columns", table->other_count);
+        text_addf(out, "a JSON object of %zu column%s", table->other_count,
+                  plural(table->other_count));
     } else {
         text_add_string(out, "empty");
     }
@@ -451,8 +453,8 @@ static enum status check_fields(const struct rows *self, struct err *err) {
             (i >= record->count &&
              (name.size > 0 || rows__is_key_column(table, i) || i == table->value))) {
             return err_set(
-                err, STATUS_INVALID_ARGUMENT, "found %zu fields, but the first line has %zu%s",
-                record->count, table->names.count,
+                err, STATUS_INVALID_ARGUMENT, "found %zu field%s, but the first line has %zu%s",
+                record->count, plural(record->count), table->names.count,
                 i >= table->names.count ? "; quote fields that contain the delimiter" : "");
         }
         if (name.size == 0 && field.size > 0 && self->options.value_column == NULL) {

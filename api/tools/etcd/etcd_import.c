@@ -6,6 +6,7 @@
 #include "api/toolkit/base/wait.h"
 #include "api/tools/etcd/etcd_import_internal.h"
 #include "api/tools/etcd/etcd_target.h"
+#include "dataplane/base/plural.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -93,9 +94,9 @@ static enum status follow(struct import *self) {
     interrupt_catch();
     (void)signal(SIGTERM, SIG_DFL);  // a shutdown does not mean that the writers have stopped
     cli_warn(self->cli,
-             "copied %" PRIu64 " keys; following changes. To finish, stop etcd's writers and "
+             "copied %" PRIu64 " key%s; following changes. To finish, stop etcd's writers and "
              "press Ctrl-C",
-             self->copy.key_count);
+             self->copy.key_count, plural(self->copy.key_count));
     enum status st = apply_until(self, UNTIL_INTERRUPT);
     while (st == STATUS_SNAPSHOT_TOO_OLD) {
         cli_warn(self->cli, "etcd has compacted the next changes; comparing all keys instead");
@@ -120,8 +121,8 @@ static enum status compare(struct import *self) {
     self->applied = revision;
     if (self->copy.difference_count > 0) {
         return err_set(&self->err, STATUS_ABORTED_RETRY,
-                       "the copy differed from etcd in %" PRIu64 " keys",
-                       self->copy.difference_count);
+                       "the copy differed from etcd in %" PRIu64 " key%s",
+                       self->copy.difference_count, plural(self->copy.difference_count));
     }
     st = etcd_copy_leases(&self->copy);
     // This also deletes the keys of any lease that ended too early to be listed.
@@ -145,9 +146,10 @@ static enum status finish(struct import *self) {
 static void print_result(const struct import *self) {
     if (self->cli->format != CLI_JSON) {
         (void)fprintf(self->cli->out,
-                      "imported and verified %" PRIu64 " keys, with %" PRIu64
-                      " leases, up to etcd's revision %" PRId64 "\n",
-                      self->copy.key_count, self->copy.lease_count, self->applied);
+                      "imported and verified %" PRIu64 " key%s, with %" PRIu64
+                      " lease%s, up to etcd's revision %" PRId64 "\n",
+                      self->copy.key_count, plural(self->copy.key_count), self->copy.lease_count,
+                      plural(self->copy.lease_count), self->applied);
         return;
     }
     json_t *object = json_object();

@@ -235,9 +235,10 @@ static void print_report(struct cli *cli, uint64_t count, const struct ledger_re
         return;
     }
     const size_t gaps = json_array_size(report->gaps);
-    (void)fprintf(
-        cli->out, "verified %" PRIu64 " records up to %s: %" PRIu64 " erased, %zu gap%s\n", count,
-        text_format_timestamp(report->sealed_until, time), report->erased, gaps, plural(gaps));
+    (void)fprintf(cli->out,
+                  "verified %" PRIu64 " record%s up to %s: %" PRIu64 " erased, %zu gap%s\n", count,
+                  plural(count), text_format_timestamp(report->sealed_until, time), report->erased,
+                  gaps, plural(gaps));
     for (size_t i = 0; i < gaps; i++) {
         print_gap(cli, json_array_get(report->gaps, i));
     }

@@ -11,6 +11,7 @@
 #include "api/toolkit/base/wait.h"
 #include "api/tools/ledger/ledger_internal.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/plural.h"
 
 #include <inttypes.h>
 
@@ -48,7 +49,8 @@ static void report(const struct follower *self) {
     struct cli *cli = self->options->cli;
     char time[TEXT_SIZE];
     runner_report_position(self->writer.sealed_until);
-    cli_note(cli, "%" PRIu64 " records, sealed up to %s", self->writer.head.count,
+    cli_note(cli, "%" PRIu64 " record%s, sealed up to %s", self->writer.head.count,
+             plural(self->writer.head.count),
              text_format_timestamp(self->writer.sealed_until, time));
     if (cli->format != CLI_JSON) { return; }
     json_t *line = json_pack("{s:s}", "keyspace", self->options->keyspace);

@@ -189,7 +189,7 @@ class BackupTest(unittest.TestCase):
         with self.assertRaises(grpc.RpcError):
             get(self.node, name, b"1")
         self.refused("--resume", "backup", "restore", self.dir, "--into", name)
-        self.assertIn("rows were already restored", self.command("backup", "restore", self.dir, "--into", name, "--resume").stderr)
+        self.assertRegex(self.command("backup", "restore", self.dir, "--into", name, "--resume").stderr, "(row was|rows were) already restored")
         self.assertEqual(self.export(name), before)
 
     def test_a_pin_outlasts_the_retention_and_a_backup_without_one_starts_over(self):

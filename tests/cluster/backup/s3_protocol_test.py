@@ -3,6 +3,7 @@
 import http.server
 import json
 import random
+import re
 import signal
 import subprocess
 import threading
@@ -162,7 +163,7 @@ class SettingsTest(MockCase):
             old = {it["id"] for it in self.ask('list "$TO"')["backups"]}
             self.refuse(lambda request: request.method == "GET" and request.key.endswith(suffix) and request.key.split("/")[-2] in old,
                         403, "InvalidObjectState")
-            wait(lambda: self.errors().count(" rows\n") > len(old), 60, "a new backup")
+            wait(lambda: len(re.findall(r" rows?\n", self.errors())) > len(old), 60, "a new backup")
             self.bucket.before = lambda request: None
         follower.terminate()
         self.assertEqual(follower.wait(60), 0)

@@ -181,7 +181,7 @@ class BackupTest(ExpiryCase):
         report = json.loads(slow.communicate(timeout=120)[0])
         self.assertEqual((report["rows"], report["rows_ended"]), (153, 2))
         self.assertIn("differ from those that were restored", robbed.communicate(timeout=120)[1])
-        self.sh("lightcone backup restore saved --into $KS-killed --resume", says="rows were already restored")
+        self.sh("lightcone backup restore saved --into $KS-killed --resume", says="(row was|rows were) already restored")
         self.assertIn(b"since expired: 2\n", self.sh("lightcone backup restore saved --into $KS-late"))
         for name in ("slow", "killed", "late"):
             self.assertEqual(self.ends(f"{self.keyspace}-{name}"), self.ends())

@@ -298,7 +298,7 @@ class ExportTest(CommandCase):
         # Release 0.2 wrote JSON Lines under any name.
         for name in "old.csv.gz", "old.xlsx":
             self.assertEqual(self.sh(f"lightcone kv export $KS {name} --format jsonl --compression none; cat {name}"), line)
-            self.assertRegex(self.sh(f"lightcone kv import $KS {name} --replace"), b"1 rows.*\nread as JSON lines")
+            self.assertRegex(self.sh(f"lightcone kv import $KS {name} --replace"), b"1 row, .*\nread as JSON lines")
 
     def test_a_special_byte_is_found_at_any_position(self):
         values = [b"a" * before + bytes([byte]) + b"a" * after for byte in b'",;\n\x1f\xff' for before in range(1, 34) for after in (0, 20)]

@@ -183,7 +183,7 @@ class ImportTest(unittest.TestCase):
         second.start()
         wait(self.source.serves, DEADLINE, "a quorum")
         self.source.DeleteRange(key=b"missed00001")
-        self.assertIn("500 keys, with 1 leases", follower.finish())
+        self.assertIn("500 keys, with 1 lease,", follower.finish())
         self.assert_copied()
 
     def test_follow_gives_up_the_watch_on_a_frozen_member(self) -> None:
@@ -209,7 +209,7 @@ class ImportTest(unittest.TestCase):
         first, second = self.proxy(), self.proxy()
         first.before("LeaseLeases", lambda: first.server.stop(0))
         second.call = lagging
-        self.assertIn("with 1 leases", self.run_import(url=f"{first.url},{second.url}").stdout)
+        self.assertIn("with 1 lease,", self.run_import(url=f"{first.url},{second.url}").stdout)
 
     def test_changes_and_compactions_in_every_phase(self):
         self.source.LeaseGrant(ID=1, TTL=3600)

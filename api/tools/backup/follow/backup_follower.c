@@ -14,6 +14,7 @@
 #include "api/tools/backup/format/backup_legacy.h"
 #include "api/tools/backup/live/backup_live.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/plural.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
 
@@ -158,7 +159,8 @@ enum status backup_follow_create(struct cli *cli, struct backup_create spec, str
     spec.object_size = BACKUP_OBJECT_SIZE;
     const enum status st = backup_create(cli, &spec, &backup, err);
     if (st == STATUS_OK) {
-        cli_warn(cli, "backup %s: %" PRIu64 " rows", backup.id, backup.state.rows);
+        cli_warn(cli, "backup %s: %" PRIu64 " row%s", backup.id, backup.state.rows,
+                 plural(backup.state.rows));
     }
     backup_manifest_deinit(&backup);
     return st;

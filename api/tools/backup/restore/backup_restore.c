@@ -374,8 +374,9 @@ static enum status pass_what_is_there(struct restoring *self) {
     bool equal = false;
     const enum status st = compare(self, &equal);
     if (self->written.rows > self->ended) {
-        cli_warn(self->cli, "%" PRIu64 " rows were already restored",
-                 self->written.rows - self->ended);
+        const uint64_t count = self->written.rows - self->ended;
+        cli_warn(self->cli, "%" PRIu64 " %s already restored", count,
+                 count == 1 ? "row was" : "rows were");
     }
     return st;
 }
