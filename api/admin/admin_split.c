@@ -75,7 +75,7 @@ void admin__shard_split(struct admin_call *call) {
     }
     if (shard_descriptor_is_empty(shard)) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "shard",
-                    "the catalogue holds no user keys and cannot be split");
+                    "the catalog holds no user keys and cannot be split");
         return;
     }
     struct splitting *self = call->progress = admin__alloc(call, sizeof(*self));

@@ -73,7 +73,7 @@ static bool write_readiness(void *ctx, struct buf *body) {
         return answer(body, false,
                       "the node is waiting for `cluster init`, or for a node listed in `join`\n");
     case NODE_READY_CATALOG:
-        return answer(body, false, "the node is waiting for a quorum of catalogue replicas\n");
+        return answer(body, false, "the node is waiting for a quorum of catalog replicas\n");
     case NODE_READY_CLOCK:
         return answer(body, false,
                       "the node is waiting for its clock to be confirmed: see `node skew`\n");

@@ -178,7 +178,7 @@ static enum status check_command(const struct catalog *self, const struct catalo
     }
     if (command->kind == CATALOG_SET) { return check_settings(self, &command->set, err); }
     if (self->cluster_version < 6 && is_about_catalog_group(command)) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "shard: the catalogue's replicas are fixed");
+        return err_set(err, STATUS_INVALID_ARGUMENT, "shard: the catalog's replicas are fixed");
     }
     if (self->cluster_version < 12 && command->kind == CATALOG_ALTER_KEYSPACE &&
         swaps_homes(self, &command->alter_keyspace)) {

@@ -44,7 +44,7 @@ enum status catalog_gone_check(const struct catalog *catalog, const struct catal
     }
     if (shard_quorum_is_reached(&quorum)) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "the catalogue has no majority without these nodes: "
+                   "the catalog has no majority without these nodes: "
                    "see `lightcone help cluster unsafe-recover`");
 }
 

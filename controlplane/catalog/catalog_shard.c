@@ -190,7 +190,7 @@ static enum status find_shard(const struct catalog *self, struct shard_id id,
     }
     if (shard_id_equal(id, SHARD_CATALOG)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "shard: the catalogue's replicas are placed automatically");
+                       "shard: the catalog's replicas are placed automatically");
     }
     return STATUS_OK;
 }

@@ -214,7 +214,7 @@ class MembersTest(unittest.TestCase):
         self.assertIn("no shard 999", run("place", "999", "--voters", "1", code=1).stderr)
         self.assertIn("has no replica", run("move", shard, "--from", str(added), "--to", "99", code=1).stderr)
         run("place", shard, "--voters", "1,1", code=2)
-        self.assertIn("catalogue", run("place", "1", "--voters", "1", code=1).stderr)
+        self.assertIn("the catalog's replicas", run("place", "1", "--voters", "1", code=1).stderr)
         done = run("move", shard, "--from", str(gone), "--to", str(added), "--wait", "--format", "json", code=0)
         answer = json.loads(done.stdout)
         self.assertTrue(answer["done"])

@@ -109,7 +109,7 @@ static void expect_whole_again(uint64_t value) {
 // Goal: a plan is refused while the nodes live, the shard needs none, or a member is not heard.
 TEST(test_recovery_is_refused_with_its_cause) {
     expect_refusal(5, 6, "is not gone");
-    expect_refusal(1, 2, "the catalogue has no majority");
+    expect_refusal(1, 2, "the catalog has no majority");
     assert_int_equal(make_plan(77, 0), STATUS_NOT_FOUND);
     fleet_stop(fleet, 6);
     fleet_run(fleet, 4 * SECOND);

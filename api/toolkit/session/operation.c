@@ -21,8 +21,9 @@ static json_t *list_json(const Lightcone__V1__OpListResponse *list) {
 static void print_operation(struct cli *cli, const Lightcone__V1__Operation *operation) {
     char text[TEXT_SIZE];
     (void)snprintf(text, sizeof(text), "%" PRIu64, operation->id);
+    const char *cause = strcmp(operation->cause, "sick") == 0 ? "unhealthy" : operation->cause;
     (void)fprintf(cli->out, "%s %s, %s", operation->subject,
-                  operation->name[0] != '\0' ? operation->name : text, operation->cause);
+                  operation->name[0] != '\0' ? operation->name : text, cause);
     if (operation->since != 0) {
         (void)fprintf(cli->out, " since %s", text_format_timestamp(operation->since, text));
     }

@@ -91,7 +91,7 @@ class ReadyTest(unittest.TestCase):
 
             first.kill()
             first.start()
-            wait(lambda: "catalogue" in page(first, "/readyz")[1], 30, "a node that waits for the catalogue")
+            wait(lambda: "catalog replicas" in page(first, "/readyz")[1], 30, "a node that waits for the catalogue")
             time.sleep(4)  # a node serves by the catalogue that it has after 3 s
             self.assertEqual((page(first, "/healthz")[0], page(first, "/readyz")[0]), (200, 503))
             second.start()

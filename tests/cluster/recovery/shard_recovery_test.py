@@ -67,7 +67,7 @@ class RecoverTest(unittest.TestCase):
         self.assertIn(f"--confirm {plan['token']}", self.recover("--gone", "5,4").stdout)
         self.refused("needs no recovery", "18", "--gone", "4,5")
         self.refused("node 4 does not answer", "16", "--gone", "5")
-        self.refused("the catalogue has no majority", "--gone", "3,4,5")
+        self.refused("the catalog has no majority", "--gone", "3,4,5")
         self.refused("--reason", "--gone", "4,5", "--confirm", plan["token"])
         self.refused("token does not match", "16", "--gone", "4,5", "--confirm", plan["token"], "--reason", "fire")
         self.assertEqual(self.members()[16], {3, 4, 5})

@@ -100,7 +100,7 @@ class SplitTest(unittest.TestCase):
         for number in range(20):
             put(self.cluster.nodes[0], self.name, b"user/%02d" % number, b"x")
         self.assertRegex(self.cli("shard", "split", shard).stdout, r"user/(09|1) ")
-        for words, code, text in (((shard, "user/15"), 1, "lies in shard"), ((99999,), 1, "no such shard"), ((1,), 1, "catalogue"),
+        for words, code, text in (((shard, "user/15"), 1, "lies in shard"), ((99999,), 1, "no such shard"), ((1,), 1, "the catalog holds"),
                                   ((shard, ""), 2, "cannot be empty"), ((shard, "k" * 5000), 1, "4096")):
             done = self.cli("shard", "split", *words, check=False)
             self.assertEqual(done.returncode, code, done.stderr)

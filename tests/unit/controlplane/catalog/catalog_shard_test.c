@@ -159,7 +159,7 @@ static void test_catalog_place_refuses_the_catalogue(void **state) {
     assert_int_equal(kit_register(catalog, &node).status, STATUS_OK);
     struct catalog_place_shard place = {
         .shard = SHARD_CATALOG, .config_epoch = 1, .target_count = 1, .targets = {{{1}, 0}}};
-    assert_refused(catalog, &place, STATUS_INVALID_ARGUMENT, "shard: the catalogue's replicas");
+    assert_refused(catalog, &place, STATUS_INVALID_ARGUMENT, "shard: the catalog's replicas");
     struct catalog_report_shard report = {.shard = SHARD_CATALOG, .config_epoch = 2};
     assert_int_equal(kit_report(catalog, &report).status, STATUS_INVALID_ARGUMENT);
     catalog_destroy(catalog);

@@ -24,7 +24,7 @@ export function drawOperations() {
     const [shown, more] = limited('operations', operations, ROWS.operations);
     return [table(['Subject', 'Cause', 'Progress'], shown.map(it => h('tr',
       h('td.strong', `${it.subject} `, it.subject === 'shard' ? shardLink(it.id) : plain(it.name) || it.id),
-      h('td', badge(it.done ? 'good' : it.cause === 'moving' ? 'busy' : 'warn', it.cause)),
+      h('td', badge(it.done ? 'good' : it.cause === 'moving' ? 'busy' : 'warn', it.cause === 'sick' ? 'unhealthy' : it.cause)),
       h('td.prose', plain(it.why), h('span.dim', it.by && ` · by ${plain(it.by)}`, since(it) >= 0 && ` · started ${span(since(it))} ago`))))),
     more, open && h('p.caveat', 'There are more operations than `op list` returns.')];
   });
