@@ -21,7 +21,7 @@
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/thread.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/replica/replica_snapshot_pace.h"
+#include "dataplane/replica/replica_table.h"
 #include "dataplane/tls/tls_keeper.h"
 #include "storage/seglog/seglog_posix.h"
 #include "txn/heat/heat.h"

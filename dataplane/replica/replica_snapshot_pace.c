@@ -16,9 +16,8 @@ enum {
     SHARE_PERCENT_MAX = 50,
 };
 
-void replica_table_note_busy(struct replica_table *table, uint64_t now_ns, uint64_t busy_ns) {
-    struct replica_snapshot_pace *self = &table->snapshot_pace;
-    table->turns.busy_ns += busy_ns;
+void replica__snapshot_note_busy(struct replica_snapshot_pace *self, uint64_t now_ns,
+                                 uint64_t busy_ns) {
     self->busy_ns += busy_ns;
     if (now_ns - self->since_ns < PERIOD_NS) { return; }
     const uint64_t other_ns = self->busy_ns - min_u64(self->busy_ns, self->chunks_ns);

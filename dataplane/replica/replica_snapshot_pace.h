@@ -6,8 +6,6 @@
 
 #include <stdint.h>
 
-struct replica_table;
-
 struct replica_snapshot_pace {
     uint64_t since_ns;       // start of the current period
     uint64_t busy_ns;        // of the loop in it
@@ -15,5 +13,5 @@ struct replica_snapshot_pace {
     uint32_t other_percent;  // of the period before, which the loop spent on other work
 };
 
-// Notes time that the loop spent working. Without it, the loop counts as idle.
-void replica_table_note_busy(struct replica_table *table, uint64_t now_ns, uint64_t busy_ns);
+void replica__snapshot_note_busy(struct replica_snapshot_pace *self, uint64_t now_ns,
+                                 uint64_t busy_ns);

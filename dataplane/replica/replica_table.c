@@ -316,6 +316,11 @@ void replica__drive_all(struct replica_table *self) {
     }
 }
 
+void replica_table_note_busy(struct replica_table *self, uint64_t now_ns, uint64_t busy_ns) {
+    self->turns.busy_ns += busy_ns;
+    replica__snapshot_note_busy(&self->snapshot_pace, now_ns, busy_ns);
+}
+
 void replica_table_turn(struct replica_table *self) {
     replica__debt_turn(self);
     replica__resume_deferred(self);

@@ -136,6 +136,8 @@ void replica_table_on_durable(struct replica_table *self, const struct log_compl
                               uint32_t count);
 // End of a loop turn: drives everything dirty until nothing is left to do at this instant.
 void replica_table_turn(struct replica_table *self);
+// Notes time that the loop spent working, which paces snapshots and bulk jobs.
+void replica_table_note_busy(struct replica_table *self, uint64_t now_ns, uint64_t busy_ns);
 // When on_time is wanted next (monotonic).
 uint64_t replica_table_deadline_ns(const struct replica_table *self);
 void replica_table_on_time(struct replica_table *self);

@@ -5,7 +5,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_range.h"
-#include "dataplane/replica/replica_snapshot_pace.h"
+#include "dataplane/replica/replica_table.h"
 #include "dataplane/replica/replica_turns.h"
 #include "tests/lib/test.h"
 #include "tests/sim/fleet.h"
