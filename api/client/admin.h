@@ -71,6 +71,9 @@ void lc_set_typed_reads(struct lc_client *self);
 void lc_set_raw(struct lc_client *self, bool raw);
 #define LC_RECORD ((enum lc_merge_type)6)
 
+// Marks the client as a bulk job's (pause.h). Call it before the first request opens a stream.
+void lc_set_background(struct lc_client *self, bool is_background);
+
 // Lists effects that wait in a topic.
 NODISCARD enum status lc_outbox_show(struct lc_client *self,
                                      const Lightcone__V1__OutboxShowRequest *request,

@@ -22,7 +22,7 @@
 // Starts zeroed.
 struct lc_ending {
     grpc_op open;  // the first operation, which sends the next field
-    grpc_metadata sent[2];
+    grpc_metadata sent[3];
     uint32_t certificate;     // the sum of `certificate` and `renewals` in lc_credentials
     _Atomic uint64_t *epoch;  // the client's, which the response may advance; or NULL
     grpc_metadata_array initial;

@@ -94,6 +94,11 @@ void lc__cluster_open(struct lc_credentials *credentials, struct lc_ending *endi
     ending->epoch = &credentials->epoch;
     ending->sent[count++] = lc__epoch_header(credentials->epoch);
     if (credentials->cluster->known) { ending->sent[count++] = credentials->cluster->header; }
+    if (credentials->is_background) {
+        ending->sent[count++] =
+            (grpc_metadata){.key = grpc_slice_from_static_string(PROTO_BACKGROUND_KEY),
+                            .value = grpc_slice_from_static_string("1")};
+    }
     ending->open =
         (grpc_op){GRPC_OP_SEND_INITIAL_METADATA,
                   .data.send_initial_metadata = {.count = count, .metadata = ending->sent}};

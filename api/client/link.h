@@ -33,7 +33,7 @@ void lc__cluster_release(struct lc_cluster *self);
 // one, from a node that has not joined, is admitted.
 bool lc__cluster_admits(struct lc_cluster *self, struct slice id);
 bool lc__cluster_is_same(const struct lc_cluster *a, const struct lc_cluster *b);
-// Sets the operation that opens a call, with the epoch, and with the ID if that is known.
+// Sets the operation that opens a call, with its metadata. That has the ID if it is known.
 void lc__cluster_open(struct lc_credentials *credentials, struct lc_ending *ending);
 
 // --- Certificates and token ---
@@ -57,6 +57,7 @@ struct lc_credentials {
     char *token_file;  // NULL = none
     struct lc_cluster *cluster;
     _Atomic uint64_t epoch;  // not shared with the cluster, so that a new client outlives a reset
+    atomic_bool is_background;
     pthread_mutex_t mu;
     struct tls_set *set;
     struct lc_stamp stamps[LC_FILE_COUNT];

@@ -99,6 +99,10 @@ void lc_set_raw(struct lc_client *self, bool raw) {
     self->raw = raw;
 }
 
+void lc_set_background(struct lc_client *self, bool is_background) {
+    self->credentials.is_background = is_background;
+}
+
 static void lc_buf_trim(struct buf *buf, size_t size_max) {
     if (buf->capacity <= LC_BODY_KEPT_MAX) { return; }
     buf_deinit(buf);

@@ -567,6 +567,7 @@ static void data_item_prepare(struct data_item *item, const struct data_prepared
         .done = data_item_done,
         .partial_ms = prepared->partial_ms,
         .privileged = rpc_call_is_privileged(rpc_call_of(item->batch->stream)),
+        .is_background = rpc_call_is_background(rpc_call_of(item->batch->stream)),
     };
 }
 

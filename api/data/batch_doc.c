@@ -35,6 +35,7 @@ void data__item_start_doc(struct data_item *item) {
     doc->call.deadline_ns = item->call.deadline_ns;
     doc->call.story = item->call.story;
     doc->call.privileged = item->call.privileged;
+    doc->call.is_background = item->call.is_background;
     item->running = true;
     data__doc_start(doc);
 }

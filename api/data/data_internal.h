@@ -300,7 +300,7 @@ struct data_answer {
     const struct router_result *result;
     struct slice commit;     // COMMIT: the encoded request
     struct slice positions;  // see data_prepared
-    struct slice key;        // READ: one of its full keys
+    struct slice key;        // READ, and COMMIT with `call`: one of its full keys
     bool skips_default_ttl;  // COMMIT
     bool is_raw;             // READ
     struct rpc_call *call;   // COMMIT: its grants decide what a refusal may reveal; NULL = nothing

@@ -26,7 +26,7 @@ struct data_doc_reply {
 
 struct data_doc {
     struct collection_call call;
-    // Set by the host, as are the deadline, story, privileged, rate_mode and txn of `call`.
+    // Set by the host, as are the deadline, story, flags, rate_mode and txn of `call`.
     struct data *data;
     void (*done)(void *ctx, const struct data_doc_reply *reply);
     void *ctx;

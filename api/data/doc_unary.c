@@ -75,6 +75,7 @@ static void start(void *ctx, struct rpc_call *call, struct slice request) {
         data__answer_deadline(state->timer.began_ns, rpc_call_deadline_ns(call));
     doc->call.story = &state->timer.story;
     doc->call.privileged = rpc_call_is_privileged(call);
+    doc->call.is_background = rpc_call_is_background(call);
     state->task.run = run;
     if (loop_post_quietly(data->config.loop, &state->task) != STATUS_OK) {
         rpc_fail(call,

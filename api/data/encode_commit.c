@@ -104,9 +104,12 @@ enum status data__encode_commit(struct data *self, struct proto_writer *w,
         proto_put_bytes(w, PB_COMMIT_RESPONSE_FAILED_KEY, failed_key);
         proto_put_uint(w, PB_COMMIT_RESPONSE_STOCK_ELSEWHERE, answer->result->stock_elsewhere);
     }
-    if (outcome.status == STATUS_OK && answer->commit.size > 0) {
-        proto_put_uint(w, PB_COMMIT_RESPONSE_PAUSE_US,
-                       gateway_pause_after_commit_ns(self->config.gateway, answer->commit) / 1000);
+    if (outcome.status == STATUS_OK && answer->call != NULL &&
+        rpc_call_is_background(answer->call)) {
+        proto_put_uint(
+            w, PB_COMMIT_RESPONSE_PAUSE_US,
+            gateway_pause_after_commit_ns(self->config.gateway, answer->key, answer->commit) /
+                1000);
     }
     return w->status;
 }

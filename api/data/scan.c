@@ -475,6 +475,7 @@ static void data_scan_page(struct data_scan *state) {
         .done = data_scan_done,
         .story = &state->timer.story,
         .privileged = rpc_call_is_privileged(rpc_call_of(state)),
+        .is_background = rpc_call_is_background(rpc_call_of(state)),
     };
     if (state->request.pins) {
         state->call.partial_ms = partial_ms;

@@ -554,6 +554,7 @@ static void data_transact_open(void *ctx, struct rpc_call *call, struct slice re
     state->data = data;
     state->call.done = data_transact_done;
     state->call.privileged = rpc_call_is_privileged(call);
+    state->call.is_background = rpc_call_is_background(call);
     state->call.story = &state->timer.story;
     state->trace = data__trace(call);
     state->deadline_ns = rpc_call_deadline_ns(call);

@@ -79,6 +79,7 @@ void data__transact_doc(struct data_transact *state) {
     doc->call.deadline_ns = data__transact_deadline(state);
     doc->call.story = state->call.story;
     doc->call.privileged = state->call.privileged;
+    doc->call.is_background = state->call.is_background;
     doc->call.rate_mode = data__transact_rate_mode(state, false);
     state->running = state->is_in_doc = true;
     data__doc_start(doc);

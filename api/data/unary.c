@@ -125,6 +125,7 @@ static bool data_unary_place(struct data_unary *state, const struct data_prepare
         .done = data_unary_done,
         .partial_ms = prepared->partial_ms,
         .privileged = rpc_call_is_privileged(rpc_call_of(state)),
+        .is_background = rpc_call_is_background(rpc_call_of(state)),
     };
     return true;
 }

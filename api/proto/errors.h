@@ -46,6 +46,8 @@ enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_home
 #define PROTO_REASON_DUPLICATE           "DUPLICATE"
 #define PROTO_REASON_UNREADABLE_DOCUMENT "UNREADABLE_DOCUMENT"
 
+#define PROTO_BACKGROUND_KEY "lightcone-background"  // metadata of a bulk job's calls
+
 // The metadata that carries an epoch, and the `field` of a refusal that is due to it.
 #define PROTO_EPOCH_KEY "lightcone-epoch"
 #define PROTO_RESET_MESSAGE                                                                    \

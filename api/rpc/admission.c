@@ -112,6 +112,10 @@ bool rpc_call_is_privileged(const struct rpc_call *call) {
     return fair_owner_is_privileged(call->owner);
 }
 
+bool rpc_call_is_background(const struct rpc_call *call) {
+    return rpc_call_metadata_count(call, SLICE_LITERAL(PROTO_BACKGROUND_KEY)) > 0;
+}
+
 // --- Refusals ---
 
 // Only the largest owner is logged: it is the cause, and the others are its victims.

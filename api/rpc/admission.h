@@ -127,6 +127,7 @@ uint64_t rpc_pool_lend(struct rpc_server *server, enum rpc_pool pool, uint64_t a
 // Returns the call's owner, for a fair_pool.
 uint64_t rpc_call_owner(const struct rpc_call *call);
 bool rpc_call_is_privileged(const struct rpc_call *call);
+bool rpc_call_is_background(const struct rpc_call *call);
 
 struct rpc_pool_stats {
     const char *name;

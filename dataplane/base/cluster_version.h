@@ -32,6 +32,7 @@ enum cluster_version {
     CLUSTER_VERSION_COLLECTIONS = CLUSTER_VERSION_14,    // completed commits and cutoffs
     CLUSTER_VERSION_GRANT_OPTIONS = CLUSTER_VERSION_14,  // audit, two roles and qualified names
     CLUSTER_VERSION_ENCRYPTION = CLUSTER_VERSION_14,     // a node may encrypt its files
+    CLUSTER_VERSION_BACKGROUND = CLUSTER_VERSION_14,     // forwarded requests keep that flag
 
     CLUSTER_VERSION_SNAPSHOT_STREAMS = CLUSTER_VERSION_14,  // windows and compressed chunks
 };

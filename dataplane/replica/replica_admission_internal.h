@@ -69,11 +69,8 @@ enum { REPLICA_TENANTS = 256 };
 // Keyspaces whose serial numbers collide share a turn.
 struct replica_tenant {
     uint64_t round;
-    uint64_t spent[2];          // in that round, by smaller commits and by bulk commits
-    uint64_t small_until_ns;    // until then, it counts as having reads or smaller commits
-    uint64_t small_since_ns;    // and has had them since then, without a break
-    uint64_t commits_until_ns;  // like small_until_ns, for other clients' smaller commits alone
-    struct txn_id job_txn;      // of the latest commit of an index change on this node
+    uint64_t spent[2];        // in that round, by smaller commits and by bulk commits
+    uint64_t small_until_ns;  // until then, it has reads or smaller commits in the foreground
 };
 
 struct replica_turns {

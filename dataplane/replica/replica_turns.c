@@ -14,8 +14,7 @@
 #define ACTIVE_NS UINT64_C(1000000000)
 
 enum { GAP_PER_BUSY = 3, QUANTUM_GAP_NS_MAX = 20000000, PAUSE_NS_MAX = 1000000000 };
-enum { BUSY_NS_MAX = 30000000 };    // older work is forgotten
-enum { BURST_NS_MAX = 250000000 };  // of a job's own small requests
+enum { BUSY_NS_MAX = 30000000 };  // older work is forgotten
 
 static bool takes_turns(const struct replica *self) {
     const struct bytes *start = self->descriptor.start;
@@ -56,13 +55,10 @@ void replica__note_active(struct replica *self) {
     if (takes_turns(self)) { replica_table_note_active(self->table, keyspace_of(self)); }
 }
 
-void replica_note_read(struct replica *self) {
+void replica_note_foreground(struct replica *self) {
     if (!takes_turns(self)) { return; }
     replica__note_active(self);
-    struct replica_tenant *tenant = tenant_of(self);
-    const uint64_t now_ns = self->table->turns.latest_until_ns - ACTIVE_NS;
-    if (now_ns >= tenant->small_until_ns) { tenant->small_since_ns = now_ns; }
-    tenant->small_until_ns = now_ns + ACTIVE_NS;
+    tenant_of(self)->small_until_ns = self->table->turns.latest_until_ns;
 }
 
 bool replica_should_yield(const struct replica *self, uint64_t cost) {
@@ -74,36 +70,14 @@ bool replica_should_yield(const struct replica *self, uint64_t cost) {
 
 // --- Pauses of bulk jobs ---
 
-// A job reads when it starts, and ends each shard with a smaller commit. Other clients go on.
-static uint64_t steady_until_ns(const struct replica_tenant *tenant) {
-    return tenant->small_until_ns > tenant->small_since_ns + ACTIVE_NS + BURST_NS_MAX
-               ? tenant->small_until_ns
-               : 0;
-}
-
-bool replica_table_has_other_clients(const struct replica_table *self, uint32_t keyspace,
-                                     bool job_reads) {
+bool replica_table_has_other_clients(const struct replica_table *self, uint32_t keyspace) {
     const struct replica_turns *turns = &self->turns;
     const uint32_t serial = shard_keyspace_serial(keyspace);
     const struct replica_tenant *tenant = &turns->tenants[serial % REPLICA_TENANTS];
     const uint64_t others_until_ns =
         serial == turns->latest ? turns->others_until_ns : turns->latest_until_ns;
-    const uint64_t own_until_ns = job_reads ? tenant->commits_until_ns : steady_until_ns(tenant);
     return turns->quantum != 0 &&
-           env_now(self->config.env) < max_u64(others_until_ns, own_until_ns);
-}
-
-void replica_table_note_job_commit(struct replica_table *self, uint32_t keyspace,
-                                   struct txn_id txn) {
-    self->turns.tenants[shard_keyspace_serial(keyspace) % REPLICA_TENANTS].job_txn = txn;
-}
-
-void replica_note_commit(struct replica *self, struct txn_id txn, uint64_t cost) {
-    if (cost >= SHARD_BULK_COST || !takes_turns(self)) { return; }
-    struct replica_tenant *tenant = tenant_of(self);
-    if (!txn_id_equal(txn, tenant->job_txn)) {
-        tenant->commits_until_ns = replica__now(self) + ACTIVE_NS;
-    }
+           env_now(self->config.env) < max_u64(others_until_ns, tenant->small_until_ns);
 }
 
 uint64_t replica_pause_gap_ns_max(uint64_t cost) {
@@ -141,11 +115,7 @@ static bool spend(struct replica *self, const struct replica_proposal *proposal,
 }
 
 void replica__ask_turn(struct replica *self, struct replica_proposal *proposal) {
-    if (proposal->cost >= SHARD_BULK_COST) {
-        replica__note_active(self);
-    } else if (proposal->cost > 0) {
-        replica_note_read(self);
-    }
+    if (proposal->cost > 0) { replica__note_active(self); }
     proposal->since_ns = self->used_ns;
     if (self->unadmitted == NULL && !spend(self, proposal, proposal->since_ns)) {
         MARK("replica.turns.waits");

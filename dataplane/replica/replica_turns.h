@@ -15,20 +15,14 @@
 void replica_table_set_quantum(struct replica_table *self, uint64_t quantum);
 // Makes a keyspace compete with the others for a second. Commits do so by themselves.
 void replica_table_note_active(struct replica_table *self, uint32_t keyspace);
-// Likewise for the replica's keyspace, whose bulk commits then yield too.
-void replica_note_read(struct replica *self);
+// Likewise for the replica's keyspace, after a read or smaller commit that is not background work.
+// Its bulk commits then yield, and its jobs pause.
+void replica_note_foreground(struct replica *self);
 // Returns whether a bulk commit should not be proposed yet: it would have to wait, and delay the
 // smaller requests of its own keyspace.
 bool replica_should_yield(const struct replica *self, uint64_t cost);
-// Returns whether a bulk job in this keyspace would delay other requests on this node. If the job
-// itself reads, reads of its keyspace do not count.
-bool replica_table_has_other_clients(const struct replica_table *self, uint32_t keyspace,
-                                     bool job_reads);
-// Announces the next commit of a job that reads. On some shards its parts may be small.
-void replica_table_note_job_commit(struct replica_table *self, uint32_t keyspace,
-                                   struct txn_id txn);
-// Notes a commit or prepare. Any other small one shows such a job that it has company.
-void replica_note_commit(struct replica *self, struct txn_id txn, uint64_t cost);
+// Returns whether a bulk job in this keyspace would delay other requests on this node.
+bool replica_table_has_other_clients(const struct replica_table *self, uint32_t keyspace);
 // Returns how much a commit of this cost can add to the pauses of all jobs.
 uint64_t replica_pause_gap_ns_max(uint64_t cost);
 // Returns how many nanoseconds such a job should wait before it replaces a commit of this cost.

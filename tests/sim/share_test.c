@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Fair sharing on whole nodes. Node 1 leads both shards of the greedy keyspace, and the quiet one.
 #include "controlplane/node/node_limits.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
@@ -24,6 +25,8 @@ enum { STEPS_MAX = 1000 };
 
 static struct fleet *fleet;
 static uint32_t running;
+static uint32_t through;    // the gateway of the requests that follow
+static bool is_background;  // and their flag
 
 struct client {
     struct router_call call;  // first
@@ -54,6 +57,8 @@ static void configure(struct node_core_config *config) {
 static int setup(void **state) {
     (void)state;
     running = 0;
+    through = 1;
+    is_background = false;
     fleet = fleet_create(NODES);
     fleet->configure = configure;
     for (uint32_t node = 1; node <= NODES; node++) {
@@ -91,23 +96,42 @@ static void on_done(struct router_call *call, const struct router_result *result
     mem_free(call);
 }
 
+static struct client *create_client(struct codec_writer *out_payload) {
+    struct client *client = mem_alloc(sizeof(*client));
+    buf_init(&client->payload, COMMAND_PAYLOAD_SIZE_MAX);
+    *out_payload = codec_rewrite(&client->payload);
+    return client;
+}
+
+static void start(struct client *client, enum command_kind kind, struct slice first,
+                  struct slice last) {
+    client->call = (struct router_call){kind,
+                                        first,
+                                        last,
+                                        .payload = buf_slice(&client->payload),
+                                        .deadline_ns = fleet->now_ns + TIMEOUT_NS,
+                                        .done = on_done,
+                                        .is_background = is_background};
+    running++;
+    gateway_start(node_core_gateway(fleet->nodes[through].core), &client->call);
+    fleet->nodes[through].touched = true;
+}
+
+static void start_commit(const struct command_mutation *puts, uint32_t count) {
+    struct codec_writer w;
+    struct client *client = create_client(&w);
+    struct command_commit commit = {.mutation_count = count, .mutations = puts};
+    codec_store_u64(commit.txn.v, ++fleet->txn_count);
+    command_commit_encode(&w, &commit);
+    start(client, COMMAND_COMMIT, puts[0].key, puts[count - 1].key);
+}
+
 static void start_puts(struct slice key, uint32_t count, size_t size) {
     static const uint8_t value[SHARD_BULK_COST];
     const struct command_mutation put = {COMMAND_PUT, key, .value = slice_make(value, size)};
     for (uint32_t i = 0; i < count; i++) {
-        struct client *client = mem_alloc(sizeof(*client));
-        struct command_commit commit = {.mutation_count = 1, .mutations = &put};
-        codec_store_u64(commit.txn.v, ++fleet->txn_count);
-        buf_init(&client->payload, COMMAND_PAYLOAD_SIZE_MAX);
-        struct codec_writer w = codec_rewrite(&client->payload);
-        command_commit_encode(&w, &commit);
-        client->call =
-            (struct router_call){COMMAND_COMMIT, key, .payload = buf_slice(&client->payload),
-                                 .deadline_ns = fleet->now_ns + TIMEOUT_NS, .done = on_done};
-        running++;
-        gateway_start(node_core_gateway(fleet->nodes[1].core), &client->call);
+        start_commit(&put, 1);
     }
-    fleet->nodes[1].touched = true;
 }
 
 static struct replica_frontiers frontiers(struct slice key) {
@@ -121,6 +145,7 @@ static uint64_t admitted(struct slice key, uint32_t count, size_t size) {
     const uint64_t before = frontiers(key).last;
     fleet->nodes[1].holds_sync = true;
     start_puts(key, count, size);
+    fleet->nodes[1].touched = true;
     fleet_run(fleet, 2 * FLEET_STEP_MS);
     return frontiers(key).last - before;
 }
@@ -226,61 +251,87 @@ TEST(test_bulk_commits_yield_to_smaller_ones_on_their_shard) {
     assert_int_equal(admitted(GREEDY_KEY, 100, 0), 100);
 }
 
-static void scan_keys(uint32_t row_limit) {
-    struct codec_writer w = fleet_writer(fleet);
-    command_scan_encode(
-        &w, &(struct command_scan){.start = SECOND_KEY, .row_limit = row_limit, .keys_only = true});
-    assert_int_equal(fleet_call(fleet, 1, COMMAND_SCAN, SECOND_KEY), STATUS_OK);
-    fleet_run(fleet, 20);
+static void scan_second_shard(void) {
+    struct codec_writer w;
+    struct client *client = create_client(&w);
+    command_scan_encode(&w, &(struct command_scan){.start = SECOND_KEY, .row_limit = 1});
+    start(client, COMMAND_SCAN, SECOND_KEY, SLICE_EMPTY);
+    drain();
+}
+
+static void read_both_shards(void) {
+    const struct slice keys[] = {GREEDY_KEY, SECOND_KEY};
+    struct codec_writer w;
+    struct client *client = create_client(&w);
+    command_read_encode(&w, &(struct command_read){.key_count = 2, .keys = keys});
+    start(client, COMMAND_READ, GREEDY_KEY, SECOND_KEY);
+    drain();
+}
+
+static void write_one_shard(void) {
+    start_puts(SECOND_KEY, 1, 1);
+    drain();
+}
+
+static void write_both_shards(void) {
+    start_commit((struct command_mutation[]){{COMMAND_PUT, .key = GREEDY_KEY},
+                                             {COMMAND_PUT, .key = SECOND_KEY}},
+                 2);
+    drain();
+}
+
+static bool has_other_clients(uint32_t keyspace) {
+    return gateway_has_other_clients(node_core_gateway(fleet->nodes[1].core), keyspace);
 }
 
 // Regression: a range delete sent one commit per log sync, although it had the cluster to itself.
-TEST(test_bulk_commits_do_not_yield_to_a_long_page_of_keys) {
-    scan_keys(4096);
+TEST(test_bulk_commits_do_not_yield_to_a_background_scan) {
+    is_background = true;
+    scan_second_shard();
     assert_int_equal(admitted(GREEDY_KEY, 10, SHARD_BULK_COST), 10);
-    drain();
-    scan_keys(1000);
-    assert_int_equal(admitted(GREEDY_KEY, 10, SHARD_BULK_COST), 1);
 }
 
-TEST(test_a_bulk_job_pauses_only_for_other_clients) {
-    const struct replica_table *table = node_core_table(fleet->nodes[1].core);
-    assert_int_equal(admitted(GREEDY_KEY, 10, SHARD_BULK_COST), 10);
-    drain();
-    assert_false(replica_table_has_other_clients(table, 1, false));
-    // A job makes short bursts of small requests itself.
-    read_from(SECOND_KEY);
-    read_from(GREEDY_KEY);
-    assert_false(replica_table_has_other_clients(table, 1, false));
-    fleet_run(fleet, 1100);
-    read_from(SECOND_KEY);
-    assert_false(replica_table_has_other_clients(table, 1, false));
-    fleet_run(fleet, 500);
-    read_from(SECOND_KEY);
-    assert_true(replica_table_has_other_clients(table, 1, false));
-    assert_false(replica_table_has_other_clients(table, 1, true));
-    assert_int_equal(fleet_put(fleet, 1, SECOND_KEY, 1), STATUS_OK);
-    assert_true(replica_table_has_other_clients(table, 1, true));
-    fleet_run(fleet, 1100);
-    assert_false(replica_table_has_other_clients(table, 1, false));
-    read_from(QUIET_KEY);
-    assert_true(replica_table_has_other_clients(table, 1, true));
+TEST(test_a_job_pauses_only_for_foreground_requests_through_any_gateway) {
+    void (*const requests[])(void) = {scan_second_shard, read_both_shards, write_one_shard,
+                                      write_both_shards};
+    for (through = 1; through <= 2; through++) {
+        for (size_t i = 0; i < sizeof(requests) / sizeof(*requests); i++) {
+            is_background = true;
+            requests[i]();
+            assert_false(has_other_clients(1));
+            is_background = false;
+            requests[i]();
+            assert_true(has_other_clients(1));
+            fleet_run(fleet, 1100);
+        }
+    }
 }
 
-TEST(test_an_index_change_does_not_pause_for_its_own_commits) {
-    struct gateway *gateway = node_core_gateway(fleet->nodes[1].core);
-    struct txn_id next = {{0}};
-    codec_store_u64(next.v, fleet->txn_count + 1);
-    gateway_note_job_commit(gateway, 1, next);
-    start_puts(SECOND_KEY, 1, 1);
-    drain();
-    assert_false(gateway_has_other_clients(gateway, 1));
-    start_puts(SECOND_KEY, 1, 1);
-    drain();
-    assert_true(gateway_has_other_clients(gateway, 1));
+// A restore from a live keyspace reads one, and writes another.
+TEST(test_a_job_pauses_for_another_keyspace_unless_that_has_only_background_reads) {
+    is_background = true;
+    scan_second_shard();
+    assert_false(has_other_clients(2));
+    write_one_shard();
+    assert_true(has_other_clients(2));
 }
 
-TEST(test_an_index_change_does_not_wait_behind_pauses_that_others_ignore) {
+// A node of the previous release would reject the message.
+TEST(test_a_gateway_forwards_the_flag_only_after_the_upgrade) {
+    (void)teardown(NULL);
+    const uint32_t version = fleet_version;
+    fleet_version = CLUSTER_VERSION_BACKGROUND - 1;
+    (void)setup(NULL);
+    is_background = true;
+    write_both_shards();
+    assert_false(has_other_clients(1));
+    through = 2;
+    write_both_shards();
+    assert_true(has_other_clients(1));
+    fleet_version = version;
+}
+
+TEST(test_an_index_change_does_not_wait_behind_the_pauses_of_other_jobs) {
     enum { MS = 1000000 };
     struct replica_table *table = node_core_table(fleet->nodes[1].core);
     for (int i = 0; i < 100; i++) {

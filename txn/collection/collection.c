@@ -345,6 +345,7 @@ struct router_call *collection__prepare(struct collection_op *op, enum command_k
                                      .done = on_result,
                                      .story = op->call->story,
                                      .privileged = op->call->privileged};
+    run->sent.is_background = op->call->is_background || op->call->kind == COLLECTION_CALL_CHANGE;
     return &run->sent;
 }
 

@@ -219,6 +219,7 @@ struct collection_call {
     uint64_t deadline_ns;           // monotonic
     struct story *story;            // may be NULL
     bool privileged;                // as in router_call
+    bool is_background;             // likewise; an index change always is
     enum gateway_rate_mode rate_mode;
     void (*done)(struct collection_call *self, const struct collection_result *result);
     struct collection_op *op;  // private

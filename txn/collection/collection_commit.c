@@ -3,7 +3,6 @@
 #include "dataplane/base/assert.h"
 #include "txn/collection/collection_key.h"
 #include "txn/collection/collection_runner.h"
-#include "txn/gateway/gateway_bulk.h"
 #include "txn/gateway/gateway_cutoff.h"
 
 enum { US_PER_MS = 1000 };
@@ -124,10 +123,6 @@ static void send_buffer(struct collection_op *op) {
     if (st != STATUS_OK) {
         collection__fail_buffer(op, st, &why);
         return;
-    }
-    if (op->call->kind == COLLECTION_CALL_CHANGE) {
-        gateway_note_job_commit(op->service->config.gateway, shard_keyspace_of(op->call->root),
-                                commit.txn);
     }
     collection__prepare(op, COMMAND_COMMIT)->is_only_copy = true;
     collection__send_commit(op, on_committed);

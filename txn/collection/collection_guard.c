@@ -513,6 +513,7 @@ static void admit(struct collection_service *self, struct router_call *call,
                                            .deadline_ns = call->deadline_ns,
                                            .story = call->story,
                                            .privileged = call->privileged,
+                                           .is_background = call->is_background,
                                            .rate_mode = mode,
                                            .done = on_done};
     HASH_ADD(hh, self->guards, original, sizeof(void *), guard);

@@ -141,6 +141,8 @@ struct command_commit_reader {
     uint32_t mutations_left;   // private
 };
 NODISCARD enum status command_commit_open(struct command_commit_reader *self, struct slice encoded);
+// Returns the commit's cost (shard_cost.h), or 0 if it does not open.
+uint64_t command_commit_cost(struct slice encoded);
 // Reads must be taken first, exactly read_count of them, then the conditions, then the mutations.
 // The last operation is STATUS_CORRUPT when bytes follow it. Nothing may be taken after an error.
 NODISCARD enum status command_commit_next_read(struct command_commit_reader *self,
@@ -346,6 +348,7 @@ struct command_request {
     struct slice payload;
     bool privileged;  // as in router_call
     struct command_order order;
+    bool is_background;  // as in router_call; sent from CLUSTER_VERSION_BACKGROUND on
 };
 void command_request_encode(struct codec_writer *w, const struct command_request *self);
 NODISCARD enum status command_request_decode(struct slice encoded, struct command_request *out);

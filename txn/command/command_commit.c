@@ -15,6 +15,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/shard/shard_cost.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_effect.h"
@@ -426,6 +427,13 @@ enum status command_commit_open(struct command_commit_reader *self, struct slice
     self->conditions_left = self->condition_count;
     self->mutations_left = self->mutation_count;
     return STATUS_OK;
+}
+
+uint64_t command_commit_cost(struct slice encoded) {
+    struct command_commit_reader reader;
+    return command_commit_open(&reader, encoded) == STATUS_OK
+               ? shard_commit_cost(encoded.size, reader.mutation_count)
+               : 0;
 }
 
 struct command_restore command_commit_restore(struct slice encoded) {

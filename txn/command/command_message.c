@@ -29,7 +29,8 @@ enum status command_certificate_decode(struct codec_reader *r, struct command_ce
     return r->status;
 }
 
-enum { REQUEST_PRIVILEGED = 1, REQUEST_TAKES_FLOOR = 2, REQUEST_PUBLISHES = 4, REQUEST_FLAGS = 7 };
+enum { REQUEST_PRIVILEGED = 1, REQUEST_TAKES_FLOOR = 2, REQUEST_PUBLISHES = 4 };
+enum { REQUEST_BACKGROUND = 8, REQUEST_FLAGS = 15 };
 
 void command_request_encode(struct codec_writer *w, const struct command_request *self) {
     ASSERT(self->boot != 0 && self->sequence != 0);
@@ -46,7 +47,8 @@ void command_request_encode(struct codec_writer *w, const struct command_request
     codec_put_slice(w, self->payload);
     const uint8_t flags = (uint8_t)((self->privileged ? REQUEST_PRIVILEGED : 0) |
                                     (self->order.takes_floor ? REQUEST_TAKES_FLOOR : 0) |
-                                    (self->order.publishes ? REQUEST_PUBLISHES : 0));
+                                    (self->order.publishes ? REQUEST_PUBLISHES : 0) |
+                                    (self->is_background ? REQUEST_BACKGROUND : 0));
     if (flags != 0) { codec_put_u8(w, flags); }
 }
 
@@ -69,6 +71,7 @@ enum status command_request_decode(struct slice encoded, struct command_request 
         request.privileged = (flags & REQUEST_PRIVILEGED) != 0;
         request.order.takes_floor = (flags & REQUEST_TAKES_FLOOR) != 0;
         request.order.publishes = (flags & REQUEST_PUBLISHES) != 0;
+        request.is_background = (flags & REQUEST_BACKGROUND) != 0;
     }
     const bool catalog_kind = request.kind == COMMAND_CATALOG;
     if (request.boot == 0 || request.sequence == 0 || request.shard.v == 0 ||

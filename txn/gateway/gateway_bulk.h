@@ -9,11 +9,9 @@
 
 #include "txn/gateway/gateway.h"
 
-// Returns the pause after a client's commit has succeeded; 0 for a small one.
-uint64_t gateway_pause_after_commit_ns(struct gateway *self, struct slice commit);
-// Returns whether an index build or drop in this keyspace would delay other requests.
+// Returns the pause after a background commit has succeeded. `key` is one of its full keys.
+uint64_t gateway_pause_after_commit_ns(struct gateway *self, struct slice key, struct slice commit);
+// Returns whether a job in this keyspace would delay other requests.
 bool gateway_has_other_clients(const struct gateway *self, uint32_t keyspace);
-// Announces such a job's next commit, so that it is not taken for another client's.
-void gateway_note_job_commit(struct gateway *self, uint32_t keyspace, struct txn_id txn);
-// Returns the pause after such a job has processed so many rows.
+// Returns the pause after an index build or drop has processed so many rows.
 uint64_t gateway_pause_after_rows_ns(struct gateway *self, uint32_t row_count);

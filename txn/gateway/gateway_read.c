@@ -530,6 +530,7 @@ static void ask_part(struct gateway_read_part *part) {
     struct codec_writer w = codec_rewrite(&part->request);
     part->call = (struct router_call){.deadline_ns = read->call->deadline_ns, .done = part_done};
     part->call.privileged = read->call->privileged;
+    part->call.is_background = read->call->is_background;
     if (!read->shape->pins) { part->call.order = read->call->order; }
     part->call.story = story_fork(read->call->story, &part->story);
     if (read->call->partial_ms != 0) {

@@ -574,6 +574,7 @@ static void send_prepare(struct gateway_txn *txn, uint32_t i) {
         .done = prepare_done,
         .privileged = fair_owner_is_privileged(txn->owner),
         .order = txn->order,
+        .is_background = txn->call != NULL && txn->call->is_background,
         .epoch = MUTANT(REROUTE_PREPARE) ? 0 : member->epoch,
         .story = story_fork(story_of(txn), &member->story),
     };

@@ -196,6 +196,7 @@ struct participant_exec {
     uint64_t deadline_ns;  // of the call, as far as is known here
     bool hasty;            // it waited long enough: the answer is what is known now
     struct command_order order;
+    bool is_background;
     uint32_t sized_count;  // the mutations whose sets have been measured
     uint64_t sized_size;   // of those sets
     struct waitroom_waiter waiter;

@@ -17,18 +17,6 @@
 
 enum { STALE_DESCRIPTORS_MAX = 65 };  // 64 splits by one command
 enum { MERGE_ROUND_TRIPS = 3 };
-enum { BULK_PAGE_KEYS_MIN = 4096 };
-
-// Long pages of keys are bulk work themselves. A range delete would yield to its own scan.
-static void note_read(const struct participant_exec *self, struct replica *replica) {
-    struct command_scan scan;
-    if (self->kind == COMMAND_SCAN && command_scan_decode(self->payload, &scan) == STATUS_OK &&
-        scan.keys_only && scan.row_limit >= BULK_PAGE_KEYS_MIN) {
-        replica_table_note_active(self->participant->config.table, shard_keyspace_of(scan.start));
-    } else {
-        replica_note_read(replica);
-    }
-}
 
 void participant__refuse(struct command_response *out, enum status status, const char *detail) {
     out->status = status;
@@ -179,7 +167,9 @@ bool participant__exec_again(struct participant_exec *self, struct command_respo
                                   out);
         return true;
     }
-    if (self->kind == COMMAND_READ || self->kind == COMMAND_SCAN) { note_read(self, replica); }
+    if ((self->kind == COMMAND_READ || self->kind == COMMAND_SCAN) && !self->is_background) {
+        replica_note_foreground(replica);
+    }
     return participant__exec_read(self, replica, out);
 }
 
@@ -251,6 +241,7 @@ bool participant_execute(struct participant_exec *self, const struct command_req
                             ? self->arrived_ns + request->budget_us * 1000
                             : UINT64_MAX;
     self->order = request->order;
+    self->is_background = request->is_background;
     self->floor = HLC_ZERO;
     self->hasty = false;
     self->sized_count = 0;

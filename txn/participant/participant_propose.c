@@ -283,13 +283,6 @@ static bool propose_of(struct participant_exec *self, struct replica *replica,
     return ended;
 }
 
-static uint64_t cost_of(struct slice commit) {
-    struct command_commit_reader reader;
-    return command_commit_open(&reader, commit) == STATUS_OK
-               ? shard_commit_cost(commit.size, reader.mutation_count)
-               : 0;
-}
-
 // Proposes the commit, or `prepare` unless that is NULL, and shows its writes to later checks. Only
 // these entries give a commit its timestamp. If the request has to wait for a unique one, it has
 // not ended and is not pending.
@@ -305,14 +298,16 @@ static bool propose_writes(struct participant_exec *self, struct replica *replic
     struct replica_slot slot = {0};
     const struct stamping stamping = {.is_tracked = merges != PARTICIPANT_MERGES_NO_EFFECT,
                                       .slot = shard_key_has_record(start) ? &slot : NULL,
-                                      .cost = cost_of(commit)};
+                                      .cost = command_commit_cost(commit)};
     if (stamping.slot != NULL && replica_is_ready(replica)) {
         const char *why = config->may_stamp(config->ctx, shard_keyspace_of(start), &slot);
         if (why != NULL) { return participant__wait_a_moment(self, why, out); }
     }
     const struct trace_event event = {.what = prepare != NULL ? TRACE_PREPARE : TRACE_ONE_PHASE,
                                       .attempt = prepare != NULL ? prepare->attempt.tag : 0};
-    replica_note_commit(replica, self->proposed_txn, stamping.cost);
+    if (stamping.cost < SHARD_BULK_COST && !self->is_background) {
+        replica_note_foreground(replica);
+    }
     if (propose_of(self, replica, stamping, event, out)) { return true; }
     participant__publish_proposal(self, replica);
     if (stamping.is_tracked && !MUTANT(MERGE_IGNORES_INFLIGHT)) {
@@ -483,7 +478,7 @@ static void name_request(struct participant_exec *self, const struct command_com
 // A proposal has its place in the log, so a bulk commit lets smaller ones pass before it gets one.
 static bool yields(struct participant_exec *self, const struct replica *replica) {
     enum { POLL_NS = 1000000, YIELD_NS_MAX = 200000000 };
-    return replica_should_yield(replica, cost_of(self->payload)) &&
+    return replica_should_yield(replica, command_commit_cost(self->payload)) &&
            participant__park_for(self, POLL_NS, self->arrived_ns + YIELD_NS_MAX);
 }
 

@@ -103,6 +103,7 @@ struct router_call {
     bool holds_claims;   // COMMIT: its transaction has locked keys with for_update
     bool is_only_copy;   // COMMIT: no other call can carry the same commit
     bool privileged;     // it is root's, and may use the reserves of full pools
+    bool is_background;  // it is a bulk job's, so no job pauses for it (gateway_bulk.h)
     // RESOLVE that settles, at a gateway: `key` may be unrelated to the transaction.
     bool settles_everywhere;
     // CATALOG: applying it twice may be refused. After an unanswered attempt, the response sets

@@ -16,6 +16,7 @@
 // an earlier attempt may still bring the result, if a shard certifies it; what it says about the
 // route only updates the map.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
 #include "txn/command/command_completion.h"
 #include "txn/command/command_text.h"
@@ -466,6 +467,7 @@ static struct command_request make_request(struct router_slot *slot, uint64_t no
         .payload = slot->call->payload,
         .privileged = slot->call->privileged,
         .order = slot->call->order,
+        .is_background = slot->call->is_background,
     };
 }
 
@@ -483,6 +485,7 @@ static void send_request(struct router_slot *slot, struct command_request *reque
     struct router *self = slot->router;
     router__probe_if_needed(slot, request);
     request->sequence = ++self->sequence;
+    request->is_background &= env_has_version(self->config.env, CLUSTER_VERSION_BACKGROUND);
     struct codec_writer w = codec_rewrite(&self->message);
     command_request_encode(&w, request);
     slot->transit = (struct participant_transit){0};

@@ -39,7 +39,8 @@ static enum cli_exit run(struct cli *cli) {
     enum cli_exit exit = read_options_take(cli, &read);
     if (exit == CLI_OK) { exit = range_init(cli, &range); }
     if (exit != CLI_OK) { return exit; }
-    exit = session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
+    exit = session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0),
+                                                          .background = true});
     if (exit == CLI_OK) { exit = count(cli, cli->session, &range, &read); }
     range_deinit(&range);
     return exit;

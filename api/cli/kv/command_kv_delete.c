@@ -18,7 +18,8 @@ static enum cli_exit delete_range(struct cli *cli) {
     uint64_t count = 0;
     enum cli_exit exit = range_init(cli, &range);
     if (exit != CLI_OK) { return exit; }
-    exit = session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
+    exit = session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0),
+                                                          .background = true});
     if (exit == CLI_OK) { exit = bulk_delete(cli, cli->session, &range, &count); }
     range_deinit(&range);
     if (exit != CLI_OK) { return exit; }

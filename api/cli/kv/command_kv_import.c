@@ -546,7 +546,8 @@ static enum cli_exit run(struct cli *cli) {
                           &self.file);
     if (exit != CLI_OK) { return exit; }
     const struct session_options options = {.route = SESSION_LEADERS,
-                                            .keyspace = args_operand(&cli->args, 0)};
+                                            .keyspace = args_operand(&cli->args, 0),
+                                            .background = !args_has(&cli->args, "outstanding")};
     exit = session_connect(cli, &options);
     if (exit == CLI_OK) {
         lifetime_accept_no_ttl(self.ttl);

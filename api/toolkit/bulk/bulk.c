@@ -13,7 +13,7 @@
 
 enum {
     DELETE_OUTSTANDING = 8192,
-    DELETE_PAGE_KEYS = 4096,  // the commits would yield to a scan with smaller pages
+    DELETE_PAGE_KEYS = 4096,
     DELETE_RETRY_MS = 60000,
     LOOK_TIMEOUT_MS = 1000,
 };

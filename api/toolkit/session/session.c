@@ -215,6 +215,7 @@ enum cli_exit session_open(struct cli *cli, const struct session_options *option
         return exit;
     }
     lc_set_raw(session.client, options->raw);
+    lc_set_background(session.client, options->background);
     *out = session;
     return CLI_OK;
 }

@@ -48,6 +48,7 @@ struct session_options {
     bool patient;          // waits for as long as no node answers
     bool needs_full_name;  // rejects the bare name of an active-active keyspace
     bool raw;              // see lc_set_raw
+    bool background;       // see lc_set_background; a pipeline that yields needs it
     bool keeps_node;       // even an isolated one, because the command is about its own copy
 };
 

@@ -45,8 +45,9 @@ static enum cli_exit run(struct cli *cli) {
         return cli_usage(cli, "with --all, --since must be `last`");
     }
     const char *name = args_operand(args, 0);
-    enum cli_exit exit =
-        session_open(cli, &(struct session_options){.keyspace = name, .raw = true}, &session);
+    enum cli_exit exit = session_open(
+        cli, &(struct session_options){.keyspace = name, .raw = true, .background = true},
+        &session);
     if (exit != CLI_OK) { return exit; }
     const bool all_homes = session.home != NULL && strchr(name, '@') == NULL;
     struct session_notice notice = {cli, .keyspace = name};

@@ -20,8 +20,11 @@ static enum cli_exit run(struct cli *cli) {
         return cli_fail_err(cli, &err, NULL);
     }
     cli_raise_file_limit();
-    const struct session_options options = {
-        .raw = true, .keyspace = name, .patient = true, .needs_full_name = true};
+    const struct session_options options = {.raw = true,
+                                            .background = true,
+                                            .keyspace = name,
+                                            .patient = true,
+                                            .needs_full_name = true};
     enum cli_exit exit = session_open(cli, &options, &session);
     if (exit == CLI_OK) { exit = backup_followers_run(cli, session.client, store, name); }
     store->close(store);

@@ -162,7 +162,7 @@ static void print_result(const struct import *self) {
 
 enum cli_exit etcd_import(struct etcd_source *source, const char *keyspace, bool follows) {
     struct cli *cli = source->cli;
-    const enum cli_exit exit = session_connect(cli, NULL);
+    const enum cli_exit exit = session_connect(cli, &(struct session_options){.background = true});
     if (exit != CLI_OK) { return exit; }
     struct import self = {cli, source, .target = {*cli->session, .name = keyspace},
                           .copy = {source, &self.target.session, .err = &self.err}};

@@ -433,7 +433,8 @@ static enum cli_exit reconnect(struct followers *self) {
         wait_pause(TICK_MS);
     }
     const enum cli_exit exit = session_open(
-        shared->cli, &(struct session_options){.raw = true, .patient = true}, &session);
+        shared->cli, &(struct session_options){.raw = true, .background = true, .patient = true},
+        &session);
     interrupt_catch();
     if (exit != CLI_OK) { return exit; }
     (void)pthread_mutex_lock(&shared->client_lock);

@@ -123,7 +123,8 @@ bool backup_replace_take_over(struct cli *cli, const struct backup_restore *spec
     struct session target;
     struct err err = {0};
     if (!spec->abort && (!spec->replace || spec->swap)) { return false; }
-    *out_exit = session_open(cli, &(struct session_options){.raw = true}, &target);
+    *out_exit = session_open(
+        cli, &(struct session_options){.raw = true, .background = spec->rate != 0}, &target);
     if (*out_exit != CLI_OK) { return true; }
     target.notice = &(struct session_notice){cli, spec->into, .advice = BACKUP_RESTORE_LOST_SHARD};
     enum status st = lookup_keyspace(&target, spec->into, &target.keyspace, &err);

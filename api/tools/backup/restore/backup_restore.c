@@ -619,7 +619,8 @@ enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *spec)
         .report = {.locks.timestamp = spec->of->timestamp, .range = &spec->range}};
     enum cli_exit exit = CLI_OK;
     if (backup_replace_take_over(cli, spec, spec->of->timestamp, &exit)) { return exit; }
-    exit = session_open(cli, &(struct session_options){.raw = true}, &self.session);
+    exit = session_open(cli, &(struct session_options){.raw = true, .background = spec->rate != 0},
+                        &self.session);
     if (exit != CLI_OK) { return exit; }
     buf_init(&self.record, TEXT_BUF_MAX);
     buf_init(&self.revised, TEXT_BUF_MAX);

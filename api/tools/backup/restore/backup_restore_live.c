@@ -144,8 +144,9 @@ enum cli_exit backup_restore_live(struct cli *cli, const struct backup_restore *
     struct backup_unfinished found = {source, *spec, .timestamp = at};
     struct session session;
     struct err err = {0};
-    enum cli_exit exit =
-        session_open(cli, &(struct session_options){.keyspace = source, .raw = true}, &session);
+    enum cli_exit exit = session_open(
+        cli, &(struct session_options){.keyspace = source, .raw = true, .background = true},
+        &session);
     if (exit != CLI_OK) { return exit; }
     found.spec.all_homes = session.home != NULL && strchr(source, '@') == NULL;
     enum status st = adopt ? find_unfinished(&session, &found, &err) : STATUS_OK;

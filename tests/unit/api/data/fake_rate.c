@@ -17,8 +17,10 @@ uint32_t gateway_rate_page_rows(const struct gateway *self, uint32_t keyspace) {
     return UINT32_MAX;
 }
 
-uint64_t gateway_pause_after_commit_ns(struct gateway *self, struct slice commit) {
+uint64_t gateway_pause_after_commit_ns(struct gateway *self, struct slice key,
+                                       struct slice commit) {
     (void)self;
+    (void)key;
     (void)commit;
     return 0;
 }
