@@ -30,12 +30,13 @@ def attributes(kind: type) -> set[str]:
 def class_facts(name: str, kind: type, package: ModuleType) -> Iterator[str]:
     yield from (f"{name} extends {base.__name__}" for base in kind.__mro__[1:-1] if base.__name__ in package.__all__ or base.__module__ == "builtins")
     top = package.__name__.split(".")[0]
-    for base in (base for base in kind.__mro__ if base.__module__.split(".")[0] == top and not hasattr(base, "DESCRIPTOR")):
-        for member in attributes(base):
-            if not member.startswith("_") or member in ("__enter__", "__iter__", "__next__", "__aenter__", "__aiter__", "__anext__", "__await__"):
-                yield f"{name}.{member}"
-                if inspect.isfunction(getattr(kind, member, None)):
-                    yield from function_facts(f"{name}.{member}", getattr(kind, member))
+    bases = [base for base in kind.__mro__ if base.__module__.split(".")[0] == top and not hasattr(base, "DESCRIPTOR")]
+    members = {member for base in bases for member in attributes(base) if not member.startswith("_")}
+    protocols = ("__enter__", "__iter__", "__next__", "__aenter__", "__aiter__", "__anext__", "__await__")  # inherited from anywhere
+    for member in members | {member for member in protocols if hasattr(kind, member)}:
+        yield f"{name}.{member}"
+        if inspect.isfunction(getattr(kind, member, None)):
+            yield from function_facts(f"{name}.{member}", getattr(kind, member))
 
 
 def python_facts(package: ModuleType) -> Iterator[str]:
