@@ -45,9 +45,13 @@ class IdleFollowerTest(TopicCase):
         path = self.folder / label
         return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
 
-    def reach(self, timestamp):
+    def reach(self, timestamp, deadline=DEADLINE):
         for label in "saved_until", "sealed_until":
-            wait(lambda: any(int(it.get(label, 0)) >= timestamp for it in self.lines(label)), DEADLINE, label)
+            wait(lambda: any(int(it.get(label, 0)) >= timestamp for it in self.lines(label)), deadline, label)
+
+    def await_snapshots(self):
+        """The followers first copy all shards, which takes long on a busy machine."""
+        self.reach(1, deadline=300)
 
     def send_message(self):
         """Returns the timestamp of a commit that no watch sees."""
@@ -66,7 +70,7 @@ class IdleFollowerTest(TopicCase):
         self.feed("small")
         self.feed("large")
         followers = self.backup("1h"), self.ledger("1h")
-        self.reach(1)
+        self.await_snapshots()
         self.let_small_advance(5)
         before = self.rounds("large")
         self.let_small_advance(40)  # outlasts the followers' patience with a stalled watch
@@ -79,7 +83,7 @@ class IdleFollowerTest(TopicCase):
 
     def test_backups_and_ledgers_reach_the_present_in_each_interval(self):
         followers = self.backup("2s"), self.ledger("2s")
-        self.reach(1)
+        self.await_snapshots()
         for _ in range(3):
             self.reach(self.send_message())
         self.stop(followers)

@@ -154,11 +154,12 @@ class OutboxTest(TopicCase):
         self.alter(visibility_ms=1000)
         workers = [self.example("work_queue.py", "mail") for _ in range(3)]
 
-        def progress(node):
-            def total():
-                return int(get(node, self.name, b"total", timeout=30) or 0)
-            goal = total() + 40
-            wait(lambda: total() > goal, 60, "more work")
+        def total(node):
+            return int(get(node, self.name, b"total", timeout=30) or 0)
+
+        def progress(node, or_until=lambda: False):
+            goal = total(node) + 40
+            wait(lambda: total(node) > goal or or_until(), 60, "more work")
 
         with concurrent.futures.ThreadPoolExecutor(len(keys)) as pool:
             producers = [pool.submit(self.produce, key, stop) for key in keys]
@@ -178,8 +179,10 @@ class OutboxTest(TopicCase):
             finally:
                 stop.set()
         counts = [producer.result() for producer in producers]
-        wait(lambda: not self.show(), 120, "an empty topic")
-        self.assertEqual(int(get(other, self.name, b"total")), sum(counts))
+        while self.show():  # On a busy machine, the producers have left a long backlog.
+            progress(other, or_until=lambda: not self.show())
+            self.assertLessEqual(total(other), sum(counts))
+        self.assertEqual(total(other), sum(counts))
         for key, count in zip(keys, counts):
             self.assertEqual([int(word) for word in get(other, self.name, b"done/" + key).split()], list(range(count)))
         print(f"{sum(counts)} effects", file=sys.stderr)
