@@ -17,6 +17,7 @@ class OutageCase(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.cluster = cls.enterClassContext(Cluster()).found()
+        cli("cluster", "settings", "balance=off", address=cls.cluster.addresses)
 
     def setUp(self) -> None:
         self.name = f"outage{next(NUMBERS)}"
@@ -24,6 +25,7 @@ class OutageCase(unittest.TestCase):
         self.gateway, self.victim = nodes[1], nodes[3]
         self.cluster.create(self.name, 3, 1, splits=[b"h", b"p"], policy=pb.Policy(regions=f"region{self.gateway.number}"))
         self.shards = [shard.id for shard in self.cluster.shards(self.name, self.gateway)]
+        cli("keyspace", "alter", self.name, "--regions", "any", address=self.gateway.rpc)
         cli("shard", "place", str(self.shards[1]), "--voters", "3", "--wait", address=self.gateway.rpc)
         for key in KEYS:
             put(self.gateway, self.name, key, key)
