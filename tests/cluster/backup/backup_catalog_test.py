@@ -1160,10 +1160,10 @@ class RegionTest(CatalogCase):
 
     # Regression: the first snapshot after the migration came from a stale node, and still had the old names.
     def test_a_stale_snapshot_hides_no_rename(self):
-        self.cluster.create("shop", shards=1).create("v2", shards=1)
+        self.cluster.create("shop", shards=1).create("v2", shards=1).create("other", shards=1)
         self.write("shop", "retired")
-        Follower(self, "--all").saves("shop").saves("v2").stop()
-        self.cluster.create("other", shards=1)
+        Follower(self, "--all").saves("shop").saves("v2").saves("other").stop()
+        self.rename("other", "another")  # so that the isolated node has something new to record
         migrated = self.migrate_behind_a_partition()
         self.watch_from_isolated_node()
         self.isolate(None)
