@@ -34,8 +34,8 @@ class Result(unittest.TestResult):
     def addError(self, test: unittest.TestCase, err: Any) -> None:
         super().addError(test, err)
         self.report("  FAILED  ", test, "\n" + self.errors[-1][1])
-        # The cluster of a class outlives the failure, and so would not print its logs.
-        for node in getattr(getattr(type(test), "cluster", None), "nodes", []):
+        # A fixture's cluster is closed later, as if nothing had failed, and so prints no logs.
+        for node in getattr(getattr(test, "cluster", None), "nodes", []):
             if hasattr(node, "log_text"):
                 print(f"--- end of the log of node {node.number}\n{node.log_text()[-4000:]}", flush=True)
 
