@@ -36,8 +36,8 @@ def redacted_fields(bundle: Bundle) -> set[str]:
 
 
 def without_txn_ids(report: object) -> str:
-    """A report may quote a slow request, whose transaction ID a bundle replaces with a hash."""
-    return re.sub(r"=(hash-[0-9a-f]{16}|[0-9a-f]{32})\b", "=ID", json.dumps(report, indent=1))
+    """A report may quote or list a slow request, whose transaction IDs a bundle replaces with hashes."""
+    return re.sub(r'(=|"(?:txn|holder)": ")(?:hash-[0-9a-f]{16}|[0-9a-f]{32})\b', r"\1ID", json.dumps(report, indent=1))
 
 
 def alive(second: int, node: int = 1, more: str = "") -> str:
