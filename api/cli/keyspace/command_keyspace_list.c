@@ -8,8 +8,6 @@
 #include "api/toolkit/session/lifetime.h"
 #include "api/toolkit/session/shard_walk.h"
 
-#include <stdlib.h>
-
 static bool has_ttl(const Lightcone__V1__KeyspaceListResponse *list) {
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         if (list->keyspaces[i]->ttl_ms != 0) { return true; }
@@ -62,40 +60,21 @@ static enum cli_exit run_list(struct cli *cli) {
     return CLI_OK;
 }
 
-struct keyspace_size {
-    uint32_t id;
-    struct shard_walk_totals totals;
-};
-
 struct sizes {
-    struct keyspace_size *items;  // sorted by id
-    size_t count;
+    const Lightcone__V1__KeyspaceListResponse *list;
+    struct shard_walk_totals *totals;  // of each listed keyspace
 };
 
-static int by_id(const void *a, const void *b) {
-    const struct keyspace_size *left = a;
-    const struct keyspace_size *right = b;
-    return (left->id > right->id) - (left->id < right->id);
-}
-
-static struct keyspace_size *find_size(const struct sizes *self, uint32_t id) {
-    return bsearch(&(struct keyspace_size){.id = id}, self->items, self->count,
-                   sizeof(*self->items), by_id);
-}
-
-static void add_size(void *sizes, const Lightcone__V1__Shard *shard) {
-    struct keyspace_size *size = find_size(sizes, admin_json_range_of(shard).keyspace);
-    if (size != NULL) { shard_walk_totals_add(&size->totals, shard); }
+static void add_size(void *ctx, const Lightcone__V1__Shard *shard) {
+    const struct sizes *self = ctx;
+    const size_t at = lookup_position(self->list, admin_json_range_of(shard).keyspace);
+    if (at < self->list->n_keyspaces) { shard_walk_totals_add(&self->totals[at], shard); }
 }
 
 static enum cli_exit run_sizes(struct cli *cli) {
     const Lightcone__V1__KeyspaceListResponse *list = ASK(cli, KeyspaceList, NULL, NULL);
     if (list == NULL) { return cli->failure; }
-    struct sizes sizes = {arena_alloc(list->n_keyspaces, sizeof(*sizes.items)), list->n_keyspaces};
-    for (size_t i = 0; i < sizes.count; i++) {
-        sizes.items[i].id = list->keyspaces[i]->id;
-    }
-    qsort(sizes.items, sizes.count, sizeof(*sizes.items), by_id);
+    struct sizes sizes = {list, arena_alloc(list->n_keyspaces, sizeof(*sizes.totals))};
     struct err err = {0};
     if (shard_walk(cli->session, NULL, add_size, &sizes, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, NULL);
@@ -103,7 +82,7 @@ static enum cli_exit run_sizes(struct cli *cli) {
     struct columns *out = columns_create(cli);
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *keyspace = list->keyspaces[i];
-        const struct shard_walk_totals totals = find_size(&sizes, keyspace->id)->totals;
+        const struct shard_walk_totals totals = sizes.totals[i];
         admin_json_describe(columns_row(out), &keyspace->base);
         shard_walk_totals_json(out->json, &totals);
         columns_number(out, "SHARDS", NULL, totals.shards);

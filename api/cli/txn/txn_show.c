@@ -50,10 +50,9 @@ static uint32_t keyspace_of(ProtobufCBinaryData key) {
 }
 
 static const char *name_of(const struct txn_show_names *names, uint32_t id) {
-    for (size_t i = 0; names->list != NULL && i < names->list->n_keyspaces; i++) {
-        if (names->list->keyspaces[i]->id == id) { return names->list->keyspaces[i]->name; }
-    }
-    return NULL;
+    if (names->list == NULL) { return NULL; }
+    const size_t at = lookup_position(names->list, id);
+    return at < names->list->n_keyspaces ? names->list->keyspaces[at]->name : NULL;
 }
 
 const char *txn_show_keyspace(const struct txn_show_names *names, uint32_t id) {

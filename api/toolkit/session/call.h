@@ -120,6 +120,8 @@ Lightcone__V1__MapGetResponse *lookup_map(const struct session *session, struct 
                                           struct err *err);
 // Returns the wanted keyspace's ID, or 0. For an active-active keyspace, that of its first home.
 uint32_t lookup_id(struct lookup lookup, Lightcone__V1__Keyspace *const *keyspaces, size_t count);
+// Returns the position of the keyspace with this ID in the list, or the list's length.
+size_t lookup_position(const Lightcone__V1__KeyspaceListResponse *list, uint32_t id);
 // Sets *out to 0 if no keyspace has the name. A bare name finds the first home. Unlike lc_keyspace,
 // it uses no cache.
 NODISCARD enum status lookup_keyspace(const struct session *session, const char *name,

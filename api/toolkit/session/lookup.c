@@ -2,6 +2,7 @@
 // A stale node may answer first, so that existing keyspaces stay usable while the catalog is down.
 #include "api/toolkit/session/call.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 static bool has_name(const Lightcone__V1__Keyspace *keyspace, const char *name) {
@@ -19,14 +20,26 @@ uint32_t lookup_id(struct lookup lookup, Lightcone__V1__Keyspace *const *keyspac
     return 0;
 }
 
+static int compare_id(const void *id, const void *listed) {
+    const uint32_t left = *(const uint32_t *)id;
+    const uint32_t right = (*(Lightcone__V1__Keyspace *const *)listed)->id;
+    return (left > right) - (left < right);
+}
+
+size_t lookup_position(const Lightcone__V1__KeyspaceListResponse *list, uint32_t id) {
+    if (list->n_keyspaces == 0) { return 0; }
+    Lightcone__V1__Keyspace *const *found = bsearch(&id, list->keyspaces, list->n_keyspaces,
+                                                    sizeof(Lightcone__V1__Keyspace *), compare_id);
+    return found != NULL ? (size_t)(found - list->keyspaces) : list->n_keyspaces;
+}
+
 bool lookup_is_deleted(const struct session *session, uint32_t id) {
     if (id == 0) { return false; }
     ARENA_SCOPE;
     Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
     request.deleted = true;
     const Lightcone__V1__KeyspaceListResponse *list = CALL(session, KeyspaceList, &request, NULL);
-    return list != NULL &&
-           lookup_id((struct lookup){.id = id}, list->keyspaces, list->n_keyspaces) != 0;
+    return list != NULL && lookup_position(list, id) < list->n_keyspaces;
 }
 
 Lightcone__V1__KeyspaceListResponse *lookup_list(const struct session *session,
