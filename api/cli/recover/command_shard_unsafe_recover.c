@@ -308,12 +308,12 @@ static void print_item(struct cli *cli, const struct item *item, bool ordered) {
                   item->plan->recovery->survivor, item->plan->recovery->last_index);
     for (size_t i = 0; i < item->plan->n_remains && !ordered; i++) {
         const Lightcone__V1__ShardRemains *remains = item->plan->remains[i];
-        const bool is_ok = remains->health == LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_WHOLE;
+        const char *health = admin_json_display_name(admin_json_health(remains->health));
         (void)fprintf(cli->out,
                       "  node %" PRIu32 ": %s, last entry %" PRIu64 " of term %" PRIu64
                       ", known to be committed up to %" PRIu64 "\n",
-                      remains->node, is_ok ? "ok" : admin_json_health(remains->health),
-                      remains->last_index, remains->last_term, remains->commit);
+                      remains->node, health, remains->last_index, remains->last_term,
+                      remains->commit);
     }
 }
 

@@ -212,8 +212,7 @@ static struct columns *describe_sums(struct cli *cli, struct sums sums, bool of_
     for (size_t n = 0; n < sums.count; n++) {
         const struct sum *sum = &sums.items[n];
         columns_fields(columns_row(out), sum->first, "shard[SHARD]");
-        columns_text(out, "KEYSPACE", "keyspace",
-                     txn_show_keyspace(names, sum->first->keyspace_id));
+        txn_show_keyspace_column(out, names, sum->first->keyspace_id);
         if (of_keys) {
             key_add_json(cli, out->json, "key", txn_show_user_key(sum->first->key));
             key_add_json_text(cli, out->json, "key", txn_show_user_key(sum->first->key));

@@ -125,7 +125,7 @@ static json_t *describe_members(struct columns *out, const struct showing *self)
 static void describe_health(struct columns *out, const Lightcone__V1__ReplicaStatus *replica) {
     const char *health = admin_json_health(replica->health);
     cli_json_string(out->json, "health", health);
-    if (replica->health == LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_WHOLE) { health = "ok"; }
+    health = admin_json_display_name(health);
     if (replica->snapshot_in != 0 && replica->snapshot_in_total > 0) {
         columns_cell(out, "HEALTH", "%s, snapshot %" PRIu64 " %%", health,
                      100 * replica->snapshot_in_bytes / replica->snapshot_in_total);

@@ -119,9 +119,7 @@ static void describe(struct columns *out, const struct row *row,
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     columns_fields(out, &row->is, "id=shard[SHARD]");
-    const char *keyspace = txn_show_keyspace(names, row->is.keyspace_id);
-    cli_json_string(out->json, "keyspace", keyspace);
-    columns_text(out, "KEYSPACE", NULL, row->is.keyspace_id == 0 ? "(catalog)" : keyspace);
+    txn_show_keyspace_column(out, names, row->is.keyspace_id);
     columns_number(out, "LEADER|-", "leader", row->leader);
     columns_fields(out, &row->is,
                    "voters_short lock_age_us slowest_us replication_lag apply_lag closed_age_us");

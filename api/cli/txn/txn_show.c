@@ -4,6 +4,7 @@
 
 #include "api/toolkit/base/key.h"
 #include "api/toolkit/base/text.h"
+#include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
 #include "api/toolkit/session/columns.h"
 #include "dataplane/shard/shard.h"
@@ -59,6 +60,13 @@ const char *txn_show_keyspace(const struct txn_show_names *names, uint32_t id) {
     const char *name = id == 0 ? "(catalogue)" : name_of(names, id);
     if (name != NULL) { return name; }
     return names->list != NULL ? "(deleted)" : "?";
+}
+
+void txn_show_keyspace_column(struct columns *out, const struct txn_show_names *names,
+                              uint32_t id) {
+    const char *name = txn_show_keyspace(names, id);
+    cli_json_string(out->json, "keyspace", name);
+    columns_text(out, "KEYSPACE", NULL, id == 0 ? admin_json_display_name(name) : name);
 }
 
 struct slice txn_show_user_key(ProtobufCBinaryData key) {

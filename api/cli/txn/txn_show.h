@@ -18,6 +18,8 @@ struct txn_show_names {
 struct txn_show_names txn_show_ask_names(const struct session *session);
 // Returns "(catalogue)" for 0, "(deleted)" for an id that is not listed, and "?" without a list.
 const char *txn_show_keyspace(const struct txn_show_names *names, uint32_t id);
+// Adds that name to a row, as the column KEYSPACE and the member `keyspace`.
+void txn_show_keyspace_column(struct columns *out, const struct txn_show_names *names, uint32_t id);
 // Returns a full key without its keyspace's prefix.
 struct slice txn_show_user_key(ProtobufCBinaryData key);
 

@@ -9,6 +9,7 @@
 #include "dataplane/shard/shard.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 const char *admin_json_node_state(Lightcone__V1__NodeState state) {
     static const char *const names[] = {"unknown", "joining",        "live",    "suspect",
@@ -120,6 +121,15 @@ const char *admin_json_replica_role(Lightcone__V1__ReplicaRole role) {
         break;
     }
     return "unknown";
+}
+
+const char *admin_json_display_name(const char *value) {
+    static const char *const names[][2] = {
+        {"(catalogue)", "(catalog)"}, {"sick", "unhealthy"}, {"whole", "ok"}};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (strcmp(value, names[i][0]) == 0) { return names[i][1]; }
+    }
+    return value;
 }
 
 const char *admin_json_health(Lightcone__V1__ReplicaHealth health) {

@@ -12,6 +12,8 @@ const char *admin_json_node_state(Lightcone__V1__NodeState state);
 const char *admin_json_skew_state(Lightcone__V1__SkewState state);
 const char *admin_json_replica_role(Lightcone__V1__ReplicaRole role);
 const char *admin_json_health(Lightcone__V1__ReplicaHealth health);
+// Returns the word that text output shows for a value that JSON output has to keep.
+const char *admin_json_display_name(const char *value);
 // Adds the standard columns of a Node, Keyspace, Topic, ShardReplica or ShardRecovery to a row.
 void admin_json_describe(struct columns *out, const ProtobufCMessage *message);
 // Returns only their members.

@@ -4,6 +4,7 @@
 
 #include "api/toolkit/base/text.h"
 #include "api/toolkit/base/wait.h"
+#include "api/toolkit/session/admin_json.h"
 #include "api/toolkit/session/call.h"
 #include "api/toolkit/session/json_fields.h"
 
@@ -21,7 +22,7 @@ static json_t *list_json(const Lightcone__V1__OpListResponse *list) {
 static void print_operation(struct cli *cli, const Lightcone__V1__Operation *operation) {
     char text[TEXT_SIZE];
     (void)snprintf(text, sizeof(text), "%" PRIu64, operation->id);
-    const char *cause = strcmp(operation->cause, "sick") == 0 ? "unhealthy" : operation->cause;
+    const char *cause = admin_json_display_name(operation->cause);
     (void)fprintf(cli->out, "%s %s, %s", operation->subject,
                   operation->name[0] != '\0' ? operation->name : text, cause);
     if (operation->since != 0) {

@@ -9,6 +9,12 @@ export const sum = (items, of) => items.reduce((total, item) => total + (of(item
 export const largest = (items, of) => items.reduce((most, item) => Math.max(most, of(item) ?? 0), 0);
 export const some = ids => ids.slice(0, 8).join(', ') + (ids.length > 8 ? ', …' : '');
 
+// The words that the page shows for values in the command's JSON output.
+const DISPLAY_NAMES = new Map([
+  ['(catalogue)', '(catalog)'], ['hollow', 'awaiting snapshot'], ['outrun', 'behind the truncated log'], ['sick', 'unhealthy'], ['whole', 'healthy'],
+]);
+export const displayName = value => DISPLAY_NAMES.get(value) ?? value;
+
 export function median(values) {
   const sorted = [...values].sort((a, b) => a - b);
   return (sorted[(sorted.length - 1) >> 1] + sorted[sorted.length >> 1]) / 2;

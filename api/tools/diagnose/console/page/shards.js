@@ -2,7 +2,7 @@
 // Lists the shards a page at a time, leaderless ones first. Only the shards on that page are asked for their frontiers.
 import { h, badge, empty, nameCell, show, swatch, table } from './dom.js';
 import { feed, listener } from './feed.js';
-import { count, duration, key, largest, plain, rate, shorten, span } from './format.js';
+import { count, displayName, duration, key, largest, plain, rate, shorten, span } from './format.js';
 import { heading } from './panel.js';
 import { paintMap, shardAt } from './shard_map.js';
 
@@ -10,7 +10,6 @@ const PAGE = 10;
 const KEY_WIDTH = 26; // characters
 const CATALOGUE = 'shard/1'; // `shard list` leaves it out
 const TITLES = ['Shard', 'Keyspace', 'Start key', 'End key', 'Leader', 'Replicas', '>Term', '>Committed', '>Lag', '>Closed', 'Held back by', '>Requests/s'];
-const REPLICA_STATES = { whole: 'healthy', hollow: 'awaiting snapshot', outrun: 'behind the truncated log' };
 const FILTERS = {
   all: ['All shards', () => true],
   trouble: ['Leaderless or under-replicated', shard => !shard.leader || shard.short],
@@ -103,7 +102,7 @@ function replicaRow(it) {
   return h('tr', h('td', swatch(it.node), it.node), h('td', it.role),
     ['term', 'last', 'durable', 'commit', 'applied', 'trim', 'pending'].map(name => h('td.number', count(it[name]))),
     h('td.number', { title: it.closed_text }, closedAge(it)), h('td.dim', heldBy(it)),
-    h('td', badge(it.health === 'whole' ? 'good' : 'warn', REPLICA_STATES[it.health] ?? it.health), snapshot));
+    h('td', badge(it.health === 'whole' ? 'good' : 'warn', displayName(it.health)), snapshot));
 }
 
 function detail(id, source) {

@@ -2,7 +2,7 @@
 // Shows what the cluster works on: moves, slow and hot shards, outboxes, jobs.
 import { h, badge, bar, empty, nameCell, shardLink, swatch, table } from './dom.js';
 import { feed } from './feed.js';
-import { count, duration, key, largest, plain, plural, rate, shorten, size, span } from './format.js';
+import { count, displayName, duration, key, largest, plain, plural, rate, shorten, size, span } from './format.js';
 import { isLate } from './health.js';
 import { limited, panel } from './panel.js';
 
@@ -14,7 +14,7 @@ const KEY_WIDTH = 26; // characters
 const JOB_LAG_MS_MAX = 300000; // as in the `jobs` health check
 const JOB_LEVELS = { running: 'good', failing: 'bad' };
 
-const keyspaceOf = it => (it.keyspace === '(catalogue)' ? '(catalog)' : it.keyspace);
+const keyspaceOf = it => (it.keyspace.startsWith('(') ? displayName(it.keyspace) : it.keyspace); // a real name stays
 
 export function drawOperations() {
   panel('operations', 'Repair and rebalancing', 'op list', feed('operations'), ({ operations, more: open }) => {
@@ -24,7 +24,7 @@ export function drawOperations() {
     const [shown, more] = limited('operations', operations, ROWS.operations);
     return [table(['Subject', 'Cause', 'Progress'], shown.map(it => h('tr',
       h('td.strong', `${it.subject} `, it.subject === 'shard' ? shardLink(it.id) : plain(it.name) || it.id),
-      h('td', badge(it.done ? 'good' : it.cause === 'moving' ? 'busy' : 'warn', it.cause === 'sick' ? 'unhealthy' : it.cause)),
+      h('td', badge(it.done ? 'good' : it.cause === 'moving' ? 'busy' : 'warn', displayName(it.cause))),
       h('td.prose', plain(it.why), h('span.dim', it.by && ` · by ${plain(it.by)}`, since(it) >= 0 && ` · started ${span(since(it))} ago`))))),
     more, open && h('p.caveat', 'There are more operations than `op list` returns.')];
   });
