@@ -69,16 +69,29 @@ bool node_last_copy_must_stay(const struct node_core *core, struct shard_id shar
     return is_lost;
 }
 
-// Returns whether another shard could use a replica here for some of the keys.
-static bool blocks_a_shard(const struct node_core *core, const struct node_hearing *hearing,
-                           struct shard_id shard, struct shard_range held) {
-    const struct catalog *catalog = node_host(core)->catalog;
-    for (const struct shard_descriptor *it = catalog_shard_holding(catalog, held.start);
+// What the catalog shows for the keys of a shard's outdated replica.
+struct successors {
+    bool is_unknown;  // it has no later shard for some of them
+    bool is_lost;     // a later shard has no quorum
+    bool is_blocked;  // another shard could use a replica here
+};
+
+static struct successors successors_of(const struct node_core *core, struct shard_id shard,
+                                       struct shard_range held) {
+    const struct node_host *host = node_host(core);
+    struct node_hearing hearing;
+    node_health_hearing(core, &hearing);
+    struct successors out = {0};
+    for (const struct shard_descriptor *it = catalog_shard_holding(host->catalog, held.start);
          it != NULL && slice_compare(bytes_slice(it->start), held.end) < 0;
-         it = catalog_right_neighbor(catalog, it)) {
-        if (!shard_id_equal(it->id, shard) && needs_this_node(hearing, it)) { return true; }
+         it = catalog_right_neighbor(host->catalog, it)) {
+        out.is_unknown |= it->epoch <= held.epoch;
+        out.is_lost |=
+            it->epoch > held.epoch && (!node_hearing_has_majority(&hearing, it) ||
+                                       shard_recovery_is_pending(it, &(struct shard_recovery){0}));
+        out.is_blocked |= !shard_id_equal(it->id, shard) && needs_this_node(&hearing, it);
     }
-    return false;
+    return out;
 }
 
 // Only a snapshot would correct the range of such a replica, and a lost shard sends none.
@@ -90,9 +103,7 @@ static void release_if_blocking(void *ctx, struct replica *replica) {
     if (at == NULL || at->epoch == 1) { return; }
     const struct shard_range held = apply_range(host->apply, at->id);
     if (held.epoch == 0 || held.epoch >= at->epoch || !node_health_is_lost(core, at)) { return; }
-    struct node_hearing hearing;
-    node_health_hearing(core, &hearing);
-    if (blocks_a_shard(core, &hearing, at->id, held) && replica_release_keys(replica, at)) {
+    if (successors_of(core, at->id, held).is_blocked && replica_release_keys(replica, at)) {
         node_core__place_again(core);
     }
 }
@@ -105,32 +116,10 @@ void node_last_copy_release_keys(struct node_core *core) {
     replica_table_each(host->table, release_if_blocking, core);
 }
 
-// What the catalog shows for the keys of an outdated copy.
-struct successors {
-    bool is_unknown;  // it has no later shard for some of them
-    bool is_lost;     // a later shard has no quorum
-};
-
-static struct successors successors_of(const struct node_core *core, struct shard_range held) {
-    const struct node_host *host = node_host(core);
-    struct node_hearing hearing;
-    node_health_hearing(core, &hearing);
-    struct successors out = {0};
-    for (const struct shard_descriptor *it = catalog_shard_holding(host->catalog, held.start);
-         it != NULL && slice_compare(bytes_slice(it->start), held.end) < 0;
-         it = catalog_right_neighbor(host->catalog, it)) {
-        out.is_unknown |= it->epoch <= held.epoch;
-        out.is_lost |=
-            it->epoch > held.epoch && (!node_hearing_has_majority(&hearing, it) ||
-                                       shard_recovery_is_pending(it, &(struct shard_recovery){0}));
-    }
-    return out;
-}
-
 bool node_last_copy_save(struct node_core *core, struct shard_id shard) {
     struct replica *replica = copy_of(core, shard);
     if (replica == NULL ||
-        !successors_of(core, shard_range_of(replica_descriptor(replica))).is_lost) {
+        !successors_of(core, shard, shard_range_of(replica_descriptor(replica))).is_lost) {
         return true;
     }
     if (replica_set_aside(replica) != STATUS_OK) { return false; }
@@ -147,9 +136,9 @@ uint32_t node_last_copy_remnant_count(const struct node_core *core) {
     return count;
 }
 
-static bool may_be_needed(struct node_core *core, struct shard_range held) {
-    if (held.epoch == 0) { return false; }
-    const struct successors successors = successors_of(core, held);
+static bool may_be_needed(struct node_core *core, const struct apply_remnant *remnant) {
+    if (remnant->range.epoch == 0) { return false; }
+    const struct successors successors = successors_of(core, remnant->id, remnant->range);
     return successors.is_unknown || successors.is_lost || !node_host_was_confirmed(core) ||
            node_core_is_rebuilding(core);
 }
@@ -158,7 +147,7 @@ void node_last_copy_drop_remnants(struct node_core *core) {
     const struct state_machine *machine = apply_machine(node_host(core)->apply);
     struct apply_remnant it;
     for (uint32_t position = 0; apply_remnant_next(node_host(core)->apply, &position, &it);) {
-        if (may_be_needed(core, it.range)) { continue; }
+        if (may_be_needed(core, &it)) { continue; }
         machine->remove(machine->ctx, it.id);
         node_host_request_flush(core);
         position--;  // the last shard has taken its place
