@@ -46,7 +46,8 @@ static void report(struct cli *cli, const struct digest *digest) {
 static enum cli_exit sum(struct cli *cli, const struct range *range) {
     enum cli_exit exit =
         session_connect(cli, &(struct session_options){.route = SESSION_GATEWAY,
-                                                       .keyspace = args_operand(&cli->args, 0)});
+                                                       .keyspace = args_operand(&cli->args, 0),
+                                                       .background = true});
     if (exit != CLI_OK) { return exit; }
     struct summing summing = {.with_metadata = args_flag(&cli->args, "metadata")};
     digest_init(&summing.digest);

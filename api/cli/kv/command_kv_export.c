@@ -173,7 +173,8 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
                             .is_lossy = rescues || args_flag(&cli->args, "lossy")};
     enum cli_exit exit =
         session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0),
-                                                       .keeps_node = rescues});
+                                                       .keeps_node = rescues,
+                                                       .background = true});
     if (exit == CLI_OK) { exit = check_home(cli, export.is_lossy); }
     if (exit != CLI_OK) { return exit; }
     const bool has_records = shard_has_records(cli->session->keyspace);

@@ -200,7 +200,8 @@ static enum cli_exit run(struct cli *cli) {
     }
     enum cli_exit exit =
         session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0),
-                                                       .outstanding_max = VERIFY_WAVE});
+                                                       .outstanding_max = VERIFY_WAVE,
+                                                       .background = true});
     if (exit == CLI_OK) { exit = verify_file(cli, cli->session, file); }
     if (!is_stdin) { (void)fclose(file); }
     return exit;

@@ -34,6 +34,8 @@ class BackgroundTest(CommandCase):
         for script, stdin in [("lightcone kv import $KS - --no-header", ROWS),
                               ("lightcone kv import $KS - --no-header", ROWS),
                               ("lightcone kv count $KS", b""),
+                              ("lightcone kv checksum $KS", b""),
+                              ("lightcone kv export $KS | lightcone kv verify $KS -", b""),
                               ("lightcone backup create $KS --to saved", b""),
                               ("lightcone kv delete $KS --prefix a", b""),
                               ("lightcone kv import $KS - --collection things", DOCUMENTS),
