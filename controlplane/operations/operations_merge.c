@@ -143,6 +143,11 @@ static const char *obstacle(const struct operations_view *view,
     if (needs_repair(view, left) || needs_repair(view, right)) {
         return "a replica is on a dead, full or leaving node, and must be replaced first";
     }
+    if (operations__added_outside(view, right, destination(view, left, SHARD_VOTER),
+                                  destination(view, left, SHARD_LEARNER)) != NULL) {
+        return "the left shard has a replica outside the keyspace's --regions, which must move "
+               "first";
+    }
     return NULL;
 }
 
@@ -162,10 +167,6 @@ enum status operations__check_merge(const struct operations_view *view,
     struct operations_plan plan;
     follow(view, right, left, &plan);
     const char *why = obstacle(view, right);
-    if (why == NULL && operations__added_outside(view, right, plan.voters, plan.learners) != NULL) {
-        why =
-            "the left shard has a replica outside the keyspace's --regions, which must move first";
-    }
     if (why == NULL && plan.blocked) { why = plan.why; }
     return why == NULL ? STATUS_OK : err_set(err, STATUS_FAILED_PRECONDITION, "%s", why);
 }

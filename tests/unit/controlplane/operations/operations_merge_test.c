@@ -203,6 +203,21 @@ TEST(test_a_repair_ends_a_planned_merge) {
     assert_int_equal(world_holds(world, 3), 0);
 }
 
+TEST(test_new_regions_end_a_planned_merge_that_would_leave_them) {
+    world_join(world, "b");
+    run(60);
+    world_set(world, CATALOG_KEY_REPAIR, 0);
+    place((struct catalog_place_shard){{16}, 0, 3, {VOTER(1), VOTER(2), VOTER(6)}});
+    const uint32_t voters = world_voters(world, 17);
+    plan(17);
+    assert_int_equal(world_alter(world, &(struct catalog_policy){.voters = 3, .allowed = "a"}),
+                     STATUS_OK);
+    run(10);
+    assert_non_null(shard(17));
+    assert_int_equal(shard(17)->merge, SHARD_MERGE_NONE);
+    assert_int_equal(world_voters(world, 17), voters);
+}
+
 TEST(test_a_ceded_shard_follows_a_repair) {
     cede(17);
     run(10);
