@@ -107,6 +107,8 @@ static void draw_services(struct sim_plan *self) {
     }
     if (feature(self, "gc", 50)) {
         self->retention_ms = retentions_ms[between(self, "retention", 0, 4)];
+        // An index build of release 0.5 reads three times before it commits, all at one snapshot.
+        if (self->collections) { self->retention_ms += 24 * self->far_ns_max / MS; }
         self->sweeps = true;
         if (self->digest_ns == 0 && chance(self, "digests", 50)) { self->digest_ns = 1000 * MS; }
     }
