@@ -87,6 +87,12 @@ uint32_t cipher_key_id(const struct cipher_key *key) {
     return __builtin_bswap32(codec_load_u32(digest));
 }
 
+// RocksDB's threads outlive the exit handlers, so OpenSSL must not clean up in one. Only the first
+// call into OpenSSL can turn that off.
+__attribute__((constructor)) static void keep_openssl_until_the_end(void) {
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+}
+
 // --- The data key ---
 
 // Erases the caller's copy of the key.
