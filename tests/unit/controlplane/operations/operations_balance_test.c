@@ -146,7 +146,8 @@ TEST(test_balance_settles_under_any_mix_of_loads_and_sizes) {
         start("aaa", 12 * (uint32_t)seed);
         prng_init(&prng, seed);
         for (uint32_t id = FIRST; id < FIRST + shard_count; id++) {
-            load(id, 4000U >> prng_below(&prng, 6), (uint32_t)prng_below(&prng, 101));
+            const uint32_t commit_percent = (uint32_t)prng_below(&prng, 101);
+            load(id, 4000U >> prng_below(&prng, 6), commit_percent);
             world->shards[id].mib = 500U >> prng_below(&prng, 6);
         }
         world_join(world, "aaaaa");
