@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The manual's commands resolve the stack trace of a packaged, stripped node."""
+import ctypes
 import pathlib
 import re
 import signal
@@ -25,7 +26,8 @@ class SymbolsTest(unittest.TestCase):
         with cluster:
             line(node, "daemon.memory")
             self.assertEqual(lines(node, "daemon.unprotected"), [])
-            node.process.send_signal(signal.SIGSEGV)
+            # Any thread may take a signal that is sent to the process, but only one has main() on its stack.
+            ctypes.CDLL(None).tgkill(node.process.pid, node.process.pid, signal.SIGSEGV)
             self.assertEqual(node.process.wait(60), -signal.SIGSEGV)
             (self.top / "crash.log").write_text(node.log_text())
             return line(node, "node.fatal")["build_id"]
