@@ -185,6 +185,12 @@ static void fill_log(void *ctx) {
     }
 }
 
+// The process stops on purpose, without joining the thread that RocksDB starts to recover.
+const char *__tsan_default_suppressions(void);
+const char *__tsan_default_suppressions(void) {
+    return "thread:fill_log\n";
+}
+
 // Goal: a synced write to `log` that finds no room stops the process: part of a group may be on the
 // disk. What was synced before is there when there is room again, and not before.
 static void test_rocksdb_full_log_stops_the_process(void **state) {
