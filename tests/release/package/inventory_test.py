@@ -46,7 +46,8 @@ class Inventory(unittest.TestCase):
         self.assertEqual({name: each["hashes"][0]["content"] for name, each in LISTED.items()}, sums)
 
     def test_the_guide_lists_every_artifact(self):
-        names = re.findall(r"(?m)^\| `((?:li|SHA)[^`]*)`", (SOURCE / "docs/how-to/install.md").read_text())
+        section = (SOURCE / "docs/how-to/install.md").read_text().partition("\n## Build the packages\n")[2].partition("\n## ")[0]
+        names = re.findall(r"(?m)^\| `([^`]*)`", section)
         self.assertEqual({name.replace("ARCH", arch) for name in names for arch in ARCHES}, {file.name for file in FOLDER.iterdir()})
 
     def test_every_tarball_and_image_has_the_reference_of_the_debian_package(self):
