@@ -118,9 +118,16 @@ static bool all_have_merged(struct sim_world *world) {
     return true;
 }
 
+// A shard's load halves about every 3 s, so a busy one takes up to 27 s to become cold.
+static uint64_t cooling_ns(struct sim_world *world) {
+    return world->plan.request_cost_ns != 0 ? UINT64_C(27000000000) : 0;
+}
+
 void sim_resharding_settle(struct sim_world *world) {
     if (!sim_await(world, all_have_split, "oversized shards split")) { return; }
     world->scenarios.resharding.outlasts = false;
     inflate_sizes(world);
-    if (world->plan.cold_ms != 0) { (void)sim_await(world, all_have_merged, "cold shards merged"); }
+    if (world->plan.cold_ms == 0) { return; }
+    (void)sim_await_with(world, (struct sim_wait){"cold shards merged", all_have_merged,
+                                                  .pending_timeout_ns = cooling_ns});
 }
