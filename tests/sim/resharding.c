@@ -118,9 +118,9 @@ static bool all_have_merged(struct sim_world *world) {
     return true;
 }
 
-// A shard's load halves about every 3 s, so a busy one takes up to 27 s to become cold.
+// Loads are moving averages over 5 s, so a busy shard takes up to 30 s to become cold.
 static uint64_t cooling_ns(struct sim_world *world) {
-    return world->plan.request_cost_ns != 0 ? UINT64_C(27000000000) : 0;
+    return world->plan.request_cost_ns != 0 ? UINT64_C(30000000000) : 0;
 }
 
 void sim_resharding_settle(struct sim_world *world) {
