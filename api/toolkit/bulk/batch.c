@@ -2,6 +2,7 @@
 #include "api/toolkit/bulk/batch.h"
 
 #include "api/toolkit/base/text.h"
+#include "api/toolkit/formats/keyset.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -52,13 +53,17 @@ void batch_split(struct batch *self, struct batch *out) {
 
 struct lc_condition batch_deadline(const struct batch *self) {
     struct lc_condition earliest = {.kind = LC_COMMIT_BEFORE};
-    for (uint32_t i = 0; i < self->count; i++) {
+    struct keyset later_keys;
+    keyset_init(&later_keys);
+    for (uint32_t i = self->count; i-- > 0;) {
         const struct pipeline_row row = batch_row(self, i);
+        if (self->repeats && !keyset_add(&later_keys, row.key)) { continue; }
         if (row.deadline != 0 && (earliest.timestamp == 0 || row.deadline < earliest.timestamp)) {
             earliest.key = row.key;
             earliest.timestamp = row.deadline;
         }
     }
+    keyset_deinit(&later_keys);
     return earliest;
 }
 

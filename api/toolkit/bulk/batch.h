@@ -22,7 +22,8 @@ void batch_add(struct batch *self, const struct pipeline_row *row);
 struct pipeline_row batch_row(const struct batch *self, uint32_t i);
 // Moves the later half of the rows to an empty batch.
 void batch_split(struct batch *self, struct batch *out);
-// Returns the condition that enforces the earliest deadline. Its timestamp is 0 if there is none.
+// Returns the condition that enforces the earliest deadline of the rows that are written: the last
+// of each key. Its timestamp is 0 if there is none.
 struct lc_condition batch_deadline(const struct batch *self);
 // Writes a condition for each row: its key is absent, or has the version that the row replaces.
 void batch_conditions(const struct batch *self, struct lc_condition *out);

@@ -157,24 +157,33 @@ static void halve(struct pipeline *self, struct commit *commit) {
     DL_INSERT(self->commits, commit->next, second);
 }
 
-// Replaces a commit that missed its deadline with two that hold the remaining rows. A single one
-// could fail again and again if deadlines are less than a round trip apart.
+// Replaces a commit that missed its deadline with two that hold the remaining rows. If deadlines
+// ascend and are less than a round trip apart, the earlier rows will miss theirs again, so the
+// later ones go first. That is safe because the two commits share no key.
 static void skip_overdue(struct pipeline *self, struct commit *commit, uint64_t timestamp) {
-    const uint64_t now = max_u64(timestamp, batch_deadline(&commit->batch).timestamp);
-    struct commit *rest = NULL;
-    for (uint32_t i = 0; i < commit->batch.count; i++) {
-        const struct pipeline_row row = batch_row(&commit->batch, i);
+    const struct batch *batch = &commit->batch;
+    const uint64_t now = max_u64(timestamp, batch_deadline(batch).timestamp);
+    struct keyset later_keys;
+    keyset_init(&later_keys);
+    for (uint32_t i = batch->count / 2; i < batch->count; i++) {
+        (void)keyset_add(&later_keys, batch_row(batch, i).key);
+    }
+    struct commit *later = commit_create(self, commit->lane);
+    struct commit *earlier = commit_create(self, commit->lane);
+    DL_INSERT(self->commits, commit, later);
+    DL_INSERT(self->commits, commit, earlier);
+    for (uint32_t i = 0; i < batch->count; i++) {
+        const struct pipeline_row row = batch_row(batch, i);
         if (row.deadline != 0 && row.deadline <= now) {
             self->stats.skipped_rows++;
             self->stats.skipped_keys += !row.repeats && keyset_add(&self->skipped, row.key);
-            continue;
+        } else {
+            hold(self, keyset_has(&later_keys, row.key) ? &later->batch : &earlier->batch, &row);
         }
-        if (rest == NULL || rest->batch.count == commit->batch.count / 2) {
-            rest = commit_create(self, commit->lane);
-            DL_INSERT(self->commits, commit, rest);
-        }
-        hold(self, &rest->batch, &row);
     }
+    keyset_deinit(&later_keys);
+    if (later->batch.count == 0) { release(self, later); }
+    if (earlier->batch.count == 0) { release(self, earlier); }
     release(self, commit);
 }
 
@@ -366,10 +375,12 @@ static void done(void *ctx, const struct lc_result *result) {
 }
 
 // A job that yields starts with one commit, and widens its window by the rows that are done. Its
-// first commits would otherwise all arrive before a node can ask for a pause.
+// first commits would otherwise all arrive before a node can ask for a pause. Skipped rows count,
+// because rows may expire faster than one commit per round trip can write them.
 static bool fits_window(const struct pipeline *self, const struct batch *batch) {
     const uint64_t taken = self->window.rows + self->paused.rows;
-    const uint64_t done = self->stats.rows + self->stats.existing_rows - self->paused.rows;
+    const uint64_t done =
+        self->stats.rows + self->stats.existing_rows + self->stats.skipped_rows - self->paused.rows;
     if (self->options.yields && taken > done) { return false; }
     return taken + batch->count <= self->options.outstanding_max &&
            self->window.size + self->paused.size < FLYING_SIZE_MAX;

@@ -205,15 +205,16 @@ class ImportTest(CommandCase):
         counts = {"rows": 4, "keys": 4, "repeated_keys": 0, "rows_with_end": 2, "rows_ended": 5, "bytes": 20}
         self.assertEqual((process.returncode, {name: result[name] for name in counts}), (0, counts))
 
-    # Regression: the import asked for the time row by row, and the next row expired during each request.
+    # Regression: the import made one request at a time, and the next row expired during each.
     def test_rows_sorted_by_expiry_do_not_stall_the_import(self):
         def log_index():
             return put(self.node, self.keyspace, b"a", b"").header.certificate.index
-        before, now = log_index(), time.time()
-        rows = "".join(f"k{i},v,,{now + i / 20000:.6f},\n" for i in range(30000))
-        result = json.loads(self.sh("lightcone --format json kv import $KS - --replace", EXPORT_HEADER + rows.encode()))
-        self.assertEqual(result["rows"] + result["rows_ended"], 30000)
-        self.assertIn(log_index() - before, range(1, 600))
+        for keys in (30000, 50):
+            before, now = log_index(), time.time()
+            rows = "".join(f"k{i % keys},v,,{now + i / 20000:.6f},\n" for i in range(30000))
+            result = json.loads(self.sh("lightcone --format json kv import $KS - --replace --last-wins", EXPORT_HEADER + rows.encode()))
+            self.assertEqual(result["rows"] + result["rows_ended"], 30000)
+            self.assertIn(log_index() - before, range(1, 600), f"{keys} keys")
 
     def test_only_exports_are_unescaped(self):
         self.sh(IMPORT, b"key,value\n'=a,''b\n")

@@ -17,6 +17,7 @@
 #include <cmocka.h>
 
 enum { KEYS = 256, CUT = 100, COMMITS_MAX = 4096, POISON = 0xBAD, PAUSE_US = 50000 };
+enum { ROUND_TRIP = 2 };  // in timestamps
 
 // Keys have one byte, values are numbers. The sender's thread writes this, the test reads it after
 // pipeline_finish.
@@ -31,6 +32,7 @@ static struct {
     uint8_t watched;  // the commits that reach across this key are counted
     size_t across_count;
     uint64_t sent_ns[2];  // of the first commits
+    uint64_t timestamp;   // advances with each call
 } store;
 
 static void apply_once(const struct lc_commit *commit) {
@@ -59,6 +61,12 @@ static enum status fake_commit(struct lc_client *client, const struct lc_commit 
         commit->mutations[0].key.data[0] < store.watched &&
         commit->mutations[commit->mutation_count - 1].key.data[0] >= store.watched;
     if (refused) { return STATUS_INVALID_ARGUMENT; }
+    store.timestamp += ROUND_TRIP;
+    if (commit->condition_count > 0 && commit->conditions[0].timestamp <= store.timestamp) {
+        call->done(call->ctx, &(struct lc_result){LC_ABORTED, .status = STATUS_CONDITION_FAILED,
+                                                  .timestamp = store.timestamp});
+        return STATUS_OK;
+    }
     const int fate = store.calls < strlen(store.script) ? store.script[store.calls] : '.';
     if (store.calls < 2) { store.sent_ns[store.calls] = progress_now_ns(); }
     store.calls++;
@@ -89,10 +97,15 @@ static struct pipeline *make(const char *script, uint32_t rows_max, uint32_t ret
                                                       .yields = true});
 }
 
+static bool put_until(struct pipeline *pipeline, uint8_t key, uint32_t value, bool repeats,
+                      uint64_t deadline) {
+    return pipeline_put(
+        pipeline, &(struct pipeline_row){slice_make(&key, 1), slice_make(&value, sizeof(value)),
+                                         value, .repeats = repeats, .deadline = deadline});
+}
+
 static bool put(struct pipeline *pipeline, uint8_t key, uint32_t value, bool repeats) {
-    return pipeline_put(pipeline, &(struct pipeline_row){slice_make(&key, 1),
-                                                         slice_make(&value, sizeof(value)), value,
-                                                         .repeats = repeats});
+    return put_until(pipeline, key, value, repeats, 0);
 }
 
 static void test_pipeline_lets_the_last_row_of_a_key_stand(void **state) {
@@ -247,6 +260,51 @@ static void test_pipeline_pauses_when_a_node_asks(void **state) {
     pipeline_destroy(pipeline);
 }
 
+// Regression: the next row expired during each round trip, so all of them were skipped.
+static void test_pipeline_outruns_rows_that_are_sorted_by_deadline(void **state) {
+    (void)state;
+    enum { ROWS = 2000 };
+    for (uint32_t keys = 1; keys < CUT; keys *= 3) {
+        struct pipeline *pipeline = make("", 100, 60000);
+        struct pipeline_failure failure;
+        uint32_t wanted[KEYS] = {0};
+        for (uint32_t value = 1; value <= ROWS; value++) {
+            const uint8_t key = (uint8_t)(value % keys);
+            assert_true(put_until(pipeline, key, value, wanted[key] != 0, value));
+            wanted[key] = value;
+        }
+        assert_true(pipeline_finish(pipeline, &failure));
+        assert_memory_equal(store.values, wanted, sizeof(wanted));
+        const struct pipeline_stats stats = pipeline_stats(pipeline);
+        assert_int_equal(stats.rows + stats.skipped_rows, ROWS);
+        assert_true(stats.skipped_rows < ROWS / 10);
+        pipeline_destroy(pipeline);
+    }
+}
+
+// Goal: each row has expired or never does, so the last row of the second kind must stand.
+static void test_pipeline_keeps_the_order_of_a_key_around_expired_rows(void **state) {
+    (void)state;
+    for (uint32_t rows = 10; rows < 300; rows++) {
+        struct pipeline *pipeline = make("", 100, 60000);
+        struct pipeline_failure failure;
+        uint32_t wanted[KEYS] = {0};
+        bool seen[KEYS] = {0};
+        struct prng prng;
+        prng_init(&prng, rows);
+        for (uint32_t value = 1; value <= rows; value++) {
+            const uint8_t key = (uint8_t)prng_below(&prng, 20);
+            const bool expired = prng_below(&prng, 4) == 0;
+            assert_true(put_until(pipeline, key, value, seen[key], expired));
+            seen[key] = true;
+            wanted[key] = expired ? wanted[key] : value;
+        }
+        assert_true(pipeline_finish(pipeline, &failure));
+        assert_memory_equal(store.values, wanted, sizeof(wanted));
+        pipeline_destroy(pipeline);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_pipeline_lets_the_last_row_of_a_key_stand),
@@ -259,6 +317,8 @@ int main(void) {
         cmocka_unit_test(test_pipeline_gives_up_when_time_is_up),
         cmocka_unit_test(test_pipeline_yields_with_small_commits),
         cmocka_unit_test(test_pipeline_pauses_when_a_node_asks),
+        cmocka_unit_test(test_pipeline_outruns_rows_that_are_sorted_by_deadline),
+        cmocka_unit_test(test_pipeline_keeps_the_order_of_a_key_around_expired_rows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
