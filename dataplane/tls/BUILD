@@ -13,6 +13,13 @@ lightcone_cc_library(
 )
 
 lightcone_cc_library(
+    name = "openssl_init",
+    hdrs = ["openssl_init.h"],
+    visibility = ["//visibility:public"],
+    deps = ["//deploy/bazel/sys:openssl"],
+)
+
+lightcone_cc_library(
     name = "tls",
     srcs = glob(
         ["*.c"],
@@ -23,11 +30,15 @@ lightcone_cc_library(
     ),
     hdrs = glob(
         ["*.h"],
-        exclude = ["tls_name.h"],
+        exclude = [
+            "openssl_init.h",
+            "tls_name.h",
+        ],
     ),
     visibility = ["//visibility:public"],
     deps = [
         ":name",
+        ":openssl_init",
         "//dataplane/base",
         "//deploy/bazel/sys:openssl",
         "//deploy/bazel/sys:pthread",

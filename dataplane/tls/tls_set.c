@@ -5,6 +5,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/tls/openssl_init.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -144,12 +145,6 @@ static void trust_cas(struct tls_set *set, STACK_OF(X509) * cas, int64_t now_s) 
 }
 
 // --- Certificate sets ---
-
-// By default OpenSSL frees its locks at exit, while gRPC's threads may still be in a handshake.
-// Only the first call into OpenSSL can turn that off, so this runs before main.
-__attribute__((constructor)) static void keep_openssl_until_the_end(void) {
-    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
-}
 
 const char *tls_time_format(int64_t seconds, char out[TLS_TIME_SIZE]) {
     const time_t moment = (time_t)seconds;

@@ -9,6 +9,7 @@ lightcone_cc_library(
     deps = [
         "//dataplane/base",
         "//dataplane/codec",
+        "//dataplane/tls:openssl_init",
         "//deploy/bazel/sys:openssl",
     ],
 )

@@ -13,6 +13,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/codec/codec.h"
+#include "dataplane/tls/openssl_init.h"
 
 #include <openssl/core_names.h>
 #include <openssl/err.h>
@@ -85,12 +86,6 @@ uint32_t cipher_key_id(const struct cipher_key *key) {
     uint8_t digest[SHA256_DIGEST_LENGTH];
     require(SHA256(key->bytes, CIPHER_KEY_SIZE, digest) != NULL);
     return __builtin_bswap32(codec_load_u32(digest));
-}
-
-// RocksDB's threads outlive the exit handlers, so OpenSSL must not clean up in one. Only the first
-// call into OpenSSL can turn that off.
-__attribute__((constructor)) static void keep_openssl_until_the_end(void) {
-    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
 }
 
 // --- The data key ---
