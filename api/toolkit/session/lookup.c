@@ -2,7 +2,8 @@
 // A stale node may answer first, so that existing keyspaces stay usable while the catalog is down.
 #include "api/toolkit/session/call.h"
 
-#include <stdlib.h>
+#include "dataplane/base/array.h"
+
 #include <string.h>
 
 static bool has_name(const Lightcone__V1__Keyspace *keyspace, const char *name) {
@@ -20,17 +21,10 @@ uint32_t lookup_id(struct lookup lookup, Lightcone__V1__Keyspace *const *keyspac
     return 0;
 }
 
-static int compare_id(const void *id, const void *listed) {
-    const uint32_t left = *(const uint32_t *)id;
-    const uint32_t right = (*(Lightcone__V1__Keyspace *const *)listed)->id;
-    return (left > right) - (left < right);
-}
-
 size_t lookup_position(const Lightcone__V1__KeyspaceListResponse *list, uint32_t id) {
-    if (list->n_keyspaces == 0) { return 0; }
-    Lightcone__V1__Keyspace *const *found = bsearch(&id, list->keyspaces, list->n_keyspaces,
-                                                    sizeof(Lightcone__V1__Keyspace *), compare_id);
-    return found != NULL ? (size_t)(found - list->keyspaces) : list->n_keyspaces;
+    size_t at = 0;
+    ARRAY_LOWER_BOUND(at, list->n_keyspaces, list->keyspaces[at]->id < id);
+    return at < list->n_keyspaces && list->keyspaces[at]->id == id ? at : list->n_keyspaces;
 }
 
 bool lookup_is_deleted(const struct session *session, uint32_t id) {
