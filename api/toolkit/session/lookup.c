@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A stale node may answer first, so that existing keyspaces stay usable while the catalog is down.
 #include "api/toolkit/session/call.h"
-
 #include "dataplane/base/array.h"
 
 #include <string.h>

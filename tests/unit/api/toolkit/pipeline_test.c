@@ -99,9 +99,9 @@ static struct pipeline *make(const char *script, uint32_t rows_max, uint32_t ret
 
 static bool put_until(struct pipeline *pipeline, uint8_t key, uint32_t value, bool repeats,
                       uint64_t deadline) {
-    return pipeline_put(
-        pipeline, &(struct pipeline_row){slice_make(&key, 1), slice_make(&value, sizeof(value)),
-                                         value, .repeats = repeats, .deadline = deadline});
+    return pipeline_put(pipeline, &(struct pipeline_row){slice_make(&key, 1),
+                                                         slice_make(&value, sizeof(value)), value,
+                                                         .repeats = repeats, .deadline = deadline});
 }
 
 static bool put(struct pipeline *pipeline, uint8_t key, uint32_t value, bool repeats) {
