@@ -2,7 +2,6 @@
 #include "api/toolkit/bulk/batch.h"
 
 #include "api/toolkit/base/text.h"
-#include "api/toolkit/formats/keyset.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -49,6 +48,17 @@ void batch_split(struct batch *self, struct batch *out) {
     self->count -= out->count;
     self->rows.size -= out->rows.size;
     self->bytes.size -= out->bytes.size;
+}
+
+void batch_later_keys(const struct batch *self, struct keyset *out) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        (void)keyset_add(out, batch_row(self, i).key);
+    }
+    const size_t half = out->count / 2;
+    keyset_clear(out);
+    for (uint32_t i = self->count; out->count < half;) {
+        (void)keyset_add(out, batch_row(self, --i).key);
+    }
 }
 
 struct lc_condition batch_deadline(const struct batch *self) {

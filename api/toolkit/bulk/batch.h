@@ -7,6 +7,7 @@
 #pragma once
 
 #include "api/toolkit/bulk/pipeline.h"
+#include "api/toolkit/formats/keyset.h"
 
 struct batch {
     struct buf bytes;  // read-only: keys and values
@@ -22,6 +23,8 @@ void batch_add(struct batch *self, const struct pipeline_row *row);
 struct pipeline_row batch_row(const struct batch *self, uint32_t i);
 // Moves the later half of the rows to an empty batch.
 void batch_split(struct batch *self, struct batch *out);
+// Fills an empty set with half of the distinct keys: those whose last rows come last.
+void batch_later_keys(const struct batch *self, struct keyset *out);
 // Returns the condition that enforces the earliest deadline of the rows that are written: the last
 // of each key. Its timestamp is 0 if there is none.
 struct lc_condition batch_deadline(const struct batch *self);

@@ -45,7 +45,7 @@ enum {
     PAUSE_NS = 100000000,
     LOOK_MS = 3000,
     DEFERRED_CONFLICTS_MAX = 1 << 20,
-    FUTILE_READS_MAX = 16,
+    FUTILE_READS_MAX = 16,  // enough to divide a commit down to one key
 };
 
 struct lane {
@@ -157,34 +157,44 @@ static void halve(struct pipeline *self, struct commit *commit) {
     DL_INSERT(self->commits, commit->next, second);
 }
 
-// Replaces a commit that missed its deadline with two that hold the remaining rows. If deadlines
-// ascend and are less than a round trip apart, the earlier rows will miss theirs again, so the
-// later ones go first. That is safe because the two commits share no key.
-static void skip_overdue(struct pipeline *self, struct commit *commit, uint64_t timestamp) {
-    const struct batch *batch = &commit->batch;
-    const uint64_t now = max_u64(timestamp, batch_deadline(batch).timestamp);
+static uint64_t last_moment(const struct commit *commit) {
+    const uint64_t deadline = batch_deadline(&commit->batch).timestamp;
+    return deadline != 0 ? deadline : UINT64_MAX;
+}
+
+// Replaces a commit with two that share no key, so that either may go first. The one with more time
+// does: if deadlines are less than a round trip apart, the other is bound to miss its own.
+// Rows whose deadline is at most `now` are skipped.
+static void divide(struct pipeline *self, struct commit *commit, uint64_t now) {
+    struct commit *parts[] = {commit_create(self, commit->lane), commit_create(self, commit->lane)};
     struct keyset later_keys;
     keyset_init(&later_keys);
-    for (uint32_t i = batch->count / 2; i < batch->count; i++) {
-        (void)keyset_add(&later_keys, batch_row(batch, i).key);
-    }
-    struct commit *later = commit_create(self, commit->lane);
-    struct commit *earlier = commit_create(self, commit->lane);
-    DL_INSERT(self->commits, commit, later);
-    DL_INSERT(self->commits, commit, earlier);
-    for (uint32_t i = 0; i < batch->count; i++) {
-        const struct pipeline_row row = batch_row(batch, i);
+    batch_later_keys(&commit->batch, &later_keys);
+    for (uint32_t i = 0; i < commit->batch.count; i++) {
+        const struct pipeline_row row = batch_row(&commit->batch, i);
         if (row.deadline != 0 && row.deadline <= now) {
             self->stats.skipped_rows++;
             self->stats.skipped_keys += !row.repeats && keyset_add(&self->skipped, row.key);
         } else {
-            hold(self, keyset_has(&later_keys, row.key) ? &later->batch : &earlier->batch, &row);
+            hold(self, &parts[keyset_has(&later_keys, row.key)]->batch, &row);
         }
     }
     keyset_deinit(&later_keys);
-    if (later->batch.count == 0) { release(self, later); }
-    if (earlier->batch.count == 0) { release(self, earlier); }
+    const size_t first = last_moment(parts[1]) >= last_moment(parts[0]);
+    for (size_t i = 0; i < 2; i++) {
+        struct commit *part = parts[first ^ i];
+        part->futile_reads = commit->futile_reads;
+        DL_INSERT(self->commits, commit, part);
+        if (part->batch.count == 0) { release(self, part); }
+    }
     release(self, commit);
+}
+
+// Takes a row that is now stored. Its key no longer counts as skipped.
+static void count_stored(struct pipeline *self, const struct pipeline_row *row) {
+    if (row->repeats && keyset_has(&self->skipped, row->key)) {
+        self->stats.skipped_keys -= keyset_add(&self->rewritten, row->key);
+    }
 }
 
 static void count_committed(struct pipeline *self, const struct batch *batch, uint64_t timestamp) {
@@ -193,9 +203,7 @@ static void count_committed(struct pipeline *self, const struct batch *batch, ui
     guard_committed(&self->guard, batch, timestamp);
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct pipeline_row row = batch_row(batch, i);
-        if (row.repeats && keyset_has(&self->skipped, row.key)) {
-            self->stats.skipped_keys -= keyset_add(&self->rewritten, row.key);
-        }
+        count_stored(self, &row);
     }
 }
 
@@ -268,6 +276,14 @@ static void drop_existing(struct pipeline *self, struct commit *commit,
     struct batch rest;
     batch_init(&rest);
     guard_compare(&self->guard, &commit->batch, result->rows, &rest);
+    for (uint32_t i = 0, kept = 0; i < commit->batch.count; i++) {
+        const struct pipeline_row row = batch_row(&commit->batch, i);
+        if (kept < rest.count && slice_equal(batch_row(&rest, kept).key, row.key)) {
+            kept++;
+        } else {
+            count_stored(self, &row);
+        }
+    }
     const uint32_t dropped = commit->batch.count - rest.count;
     const size_t dropped_size = commit->batch.bytes.size - rest.bytes.size;
     self->stats.existing_rows += dropped;
@@ -296,17 +312,22 @@ static void guard_each_row(struct pipeline *self, struct commit *commit) {
 }
 
 // The deadline is the first condition. The outcome is final, so no earlier attempt was applied.
+// A guard also fails if a row that it replaces expires. Among many keys, that can happen after
+// every read, so a commit that a read has not helped is divided.
 static void on_condition_failed(struct pipeline *self, struct commit *commit,
                                 const struct lc_result *result) {
-    if (batch_deadline(&commit->batch).timestamp != 0 &&
-        (!self->options.guards || result->failed_condition == 0)) {
-        skip_overdue(self, commit, result->timestamp);
-    } else if (self->options.guards && commit->futile_reads < FUTILE_READS_MAX) {
+    const uint64_t deadline = batch_deadline(&commit->batch).timestamp;
+    if (deadline != 0 && (!self->options.guards || result->failed_condition == 0)) {
+        commit->futile_reads = 0;
+        divide(self, commit, max_u64(result->timestamp, deadline));
+    } else if (!self->options.guards || commit->futile_reads >= FUTILE_READS_MAX) {
+        fail(self, commit, result);
+    } else if (commit->futile_reads > 0) {
+        divide(self, commit, 0);
+    } else {
         commit->reads = true;
         commit->maybe_applied = false;
         commit->due_ns = 0;
-    } else {
-        fail(self, commit, result);
     }
 }
 
@@ -450,8 +471,9 @@ static void send(struct pipeline *self, struct commit *commit, uint64_t now) {
         if (commit->lane->open == commit) { commit->lane->open = NULL; }
         commit->begin_ns = now;
         commit->by_range = commit->by_range && self->vacant_at != 0;
-        commit->reads = self->options.guards && !commit->by_range &&
-                        (commit->batch.repeats || self->expects_existing);
+        commit->reads =
+            self->options.guards && !commit->by_range &&
+            (commit->batch.repeats || self->expects_existing || commit->futile_reads > 0);
         self->window.rows += commit->batch.count;
         self->window.size += commit->batch.bytes.size;
         lc_txn_id_make(commit->txn);

@@ -216,6 +216,28 @@ class ImportTest(CommandCase):
             self.assertEqual(result["rows"] + result["rows_ended"], 30000)
             self.assertIn(log_index() - before, range(1, 600), f"{keys} keys")
 
+    # Regression: another of the import's own rows expired after each read, until the guarded commit gave up.
+    def test_rows_replace_earlier_ones_that_are_expiring(self):
+        with subprocess.Popen([LIGHTCONE, "kv", "import", self.keyspace, "-", "--last-wins"],
+                              env=self.environment, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as process:
+            soon = time.time() + 1
+            process.stdin.write(EXPORT_HEADER + "".join(f"k{i},old,,{soon + i / 1000:.6f},\n" for i in range(1000)).encode())
+            process.stdin.flush()
+            wait(lambda: time.time() > soon)
+            process.communicate("".join(f"k{i},new,,,\n" for i in reversed(range(1000))).encode(), timeout=120)
+        self.assertEqual((process.returncode, self.rows()), (0, {b"k%d" % i: b"new" for i in range(1000)}))
+
+    def test_a_key_counts_if_its_first_row_expires_and_its_last_row_exists(self):
+        put(self.node, self.keyspace, b"a", b"new")
+        with subprocess.Popen([LIGHTCONE, "--format", "json", "kv", "import", self.keyspace, "-", "--last-wins"],
+                              env=self.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as process:
+            process.stdin.write(EXPORT_HEADER + b"0,x,,2090-01-01T00:00:00Z,\n")
+            wait(lambda: b"0" in self.rows())
+            process.stdin.write(f"a,old,,{time.time():.6f},\nb,x,,,\n".encode())
+            wait(lambda: b"b" in self.rows())
+            result = json.loads(process.communicate(b"a,new,,,\n", timeout=120)[0])
+        self.assertEqual((result["rows"], result["keys"], result["rows_ended"]), (3, 3, 1))
+
     def test_only_exports_are_unescaped(self):
         self.sh(IMPORT, b"key,value\n'=a,''b\n")
         self.sh(f"{IMPORT} --ttl never", b"key,value,type,expires_at\nc,'=1,,\n", says="sets no expiry time")

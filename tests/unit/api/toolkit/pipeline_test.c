@@ -282,6 +282,19 @@ static void test_pipeline_outruns_rows_that_are_sorted_by_deadline(void **state)
     }
 }
 
+static void test_pipeline_outruns_descending_deadlines(void **state) {
+    (void)state;
+    enum { ROWS = 16 };
+    struct pipeline *pipeline = make("", 100, 60000);
+    struct pipeline_failure failure;
+    for (uint8_t key = 0; key < ROWS; key++) {
+        assert_true(put_until(pipeline, key, 1, true, ROWS - key));
+    }
+    assert_true(pipeline_finish(pipeline, &failure));
+    assert_true(pipeline_stats(pipeline).rows >= ROWS / 2);
+    pipeline_destroy(pipeline);
+}
+
 // Goal: each row has expired or never does, so the last row of the second kind must stand.
 static void test_pipeline_keeps_the_order_of_a_key_around_expired_rows(void **state) {
     (void)state;
@@ -318,6 +331,7 @@ int main(void) {
         cmocka_unit_test(test_pipeline_yields_with_small_commits),
         cmocka_unit_test(test_pipeline_pauses_when_a_node_asks),
         cmocka_unit_test(test_pipeline_outruns_rows_that_are_sorted_by_deadline),
+        cmocka_unit_test(test_pipeline_outruns_descending_deadlines),
         cmocka_unit_test(test_pipeline_keeps_the_order_of_a_key_around_expired_rows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
