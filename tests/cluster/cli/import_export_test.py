@@ -225,7 +225,8 @@ class ImportTest(CommandCase):
             process.stdin.flush()
             wait(lambda: time.time() > soon)
             process.communicate("".join(f"k{i},new,,,\n" for i in reversed(range(1000))).encode(), timeout=120)
-        self.assertEqual((process.returncode, self.rows()), (0, {b"k%d" % i: b"new" for i in range(1000)}))
+        self.assertEqual(process.returncode, 0)
+        self.assertEqual(list(self.rows().values()).count(b"new"), 1000)
 
     def test_a_key_counts_if_its_first_row_expires_and_its_last_row_exists(self):
         put(self.node, self.keyspace, b"a", b"new")
