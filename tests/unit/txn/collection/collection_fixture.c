@@ -308,7 +308,8 @@ const char *entries(void) {
 }
 
 void expect_document(const char *name, struct slice text) {
-    assert_string_equal(copy_of(stored(doc_key(name)).value).data, copy_of(text).data);
+    assert_string_equal((const char *)copy_of(stored(doc_key(name)).value).data,
+                        (const char *)copy_of(text).data);
 }
 
 void expect_end(const struct request *request, enum status st, const char *reason) {
