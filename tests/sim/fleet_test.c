@@ -151,6 +151,52 @@ TEST(test_recovery_loses_what_the_survivor_lacks) {
     assert_int_equal(catalog_setting(fleet_catalog(fleet, 1), CATALOG_KEY_REPAIR), 1);
 }
 
+// Leaves node 4 and a learner. Both have received the value 2, but the learner has not synced it.
+// Of two equal logs, a plan chooses the one on the lower node id.
+static void lose_quorum_during_a_sync(uint32_t learner) {
+    const struct catalog_place_shard command = {
+        {SHARD},
+        shard_at(1)->config_epoch,
+        4,
+        {{{4}, SHARD_VOTER}, {{5}, SHARD_VOTER}, {{6}, SHARD_VOTER}, {{learner}, SHARD_LEARNER}}};
+    set(CATALOG_KEY_REPAIR, 0);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_place_shard_encode(&w, &command);
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    fleet_run(fleet, 4 * SECOND);
+    assert_int_equal(shard_at(1)->replica_count, 4);
+    fleet->nodes[learner].holds_sync = true;
+    assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
+    fleet_stop(fleet, 5);
+    fleet_stop(fleet, 6);
+    fleet_run(fleet, 4 * SECOND);
+}
+
+// Regression: the plan chose a log whose last entries were only in memory. Its node lost them in a
+// crash, and continued without a write that another survivor had.
+TEST(test_recovery_waits_until_the_chosen_log_is_durable) {
+    lose_quorum_during_a_sync(3);
+    expect_refusal(5, 6, "node 3 has not finished writing");
+    fleet_stop(fleet, 3);
+    fleet->nodes[3].holds_sync = false;
+    fleet_start(fleet, 3);
+    fleet_run(fleet, 5 * SECOND);
+    assert_int_equal(make_plan(5, 6), STATUS_OK);
+    assert_int_equal(survivor()->node.v, 4);
+    confirm();
+    fleet_run(fleet, 10 * SECOND);
+    assert_int_equal(fleet_get(fleet, 1, KEY), 2);
+}
+
+TEST(test_recovery_ignores_the_hung_disk_of_another_survivor) {
+    lose_quorum_during_a_sync(fleet_join(fleet, 1));
+    assert_int_equal(make_plan(5, 6), STATUS_OK);
+    assert_int_equal(survivor()->node.v, 4);
+    confirm();
+    fleet_run(fleet, 10 * SECOND);
+    assert_int_equal(fleet_get(fleet, 1, KEY), 2);
+}
+
 // Goal: the survivor has missed changes of the members, and its report still counts.
 TEST(test_recovery_passes_members_that_the_survivor_has_missed) {
     fleet_stop(fleet, 4);

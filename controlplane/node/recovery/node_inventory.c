@@ -13,6 +13,7 @@
 #include "txn/apply/apply_remnant.h"
 
 enum { COPY_SIZE_MIN = 24 };
+enum { LEADS = 1, UNSYNCED = 2 };  // 0.5 reads either flag as "leads", and so waits too
 
 struct reader {
     struct node_inventory *out;
@@ -69,6 +70,7 @@ static void begin_open(const struct replica *replica, struct walk *out) {
     set_range(copy, shard_range_of(here));
     copy->cedes = replica_is_ceded(replica);
     copy->leads = f.role == RAFT_LEADER;
+    copy->unsynced = f.durable < f.last;
     copy->incarnation = f.incarnation;
     copy->last_term = replica_last_term(replica);
     copy->last_index = f.last;
@@ -157,7 +159,7 @@ static void split(const struct reader *self, struct walk *left, const struct sha
         bounds.damaged_from == 0 && !apply_is_ranged(node_host(core)->apply, half.id)) {
         struct walk right = {{left->copy.node, half.id, left->copy.source,
                               .last_term = REPLICA_RIGHT_TERM, .last_index = REPLICA_RIGHT_INDEX,
-                              .closed = closed_of(left)},
+                              .unsynced = left->copy.unsynced, .closed = closed_of(left)},
                              .applied = REPLICA_RIGHT_INDEX};
         set_range(&right.copy, shard_range_of(&half));
         right.copy.applied_epoch = 0;
@@ -195,6 +197,7 @@ static bool join(struct node_copy *left, const struct node_copy *right) {
         return false;
     }
     set_end(left, bytes_slice(right->end), max_u64(left->epoch, right->epoch) + 1);
+    left->unsynced |= right->unsynced;
     return true;
 }
 
@@ -398,10 +401,11 @@ void node_inventory_encode(struct codec_writer *w, const struct node_inventory *
     codec_put_varint(w, self->count);
     for (uint32_t position = 0; position < self->count; position++) {
         const struct node_copy *it = &self->copies[position];
-        const uint64_t numbers[] = {it->shard.v,   it->source.v,      it->kind,
-                                    it->cedes,     it->leads,         it->epoch,
-                                    it->absorbs.v, it->applied_epoch, it->incarnation,
-                                    it->last_term, it->commit,        it->last_index};
+        const uint64_t flags = (it->leads ? LEADS : 0) | (it->unsynced ? UNSYNCED : 0);
+        const uint64_t numbers[] = {
+            it->shard.v,     it->source.v,  it->kind,      it->cedes,
+            flags,           it->epoch,     it->absorbs.v, it->applied_epoch,
+            it->incarnation, it->last_term, it->commit,    it->last_index};
         for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
             codec_put_varint(w, numbers[i]);
         }
@@ -421,7 +425,9 @@ static void decode_copy(struct codec_reader *r, struct node_copy *out) {
     const uint64_t kind = codec_get_varint(r);
     out->kind = (enum node_copy_kind)(kind % NODE_COPY_KIND_COUNT);
     out->cedes = codec_get_varint(r) != 0;
-    out->leads = codec_get_varint(r) != 0;
+    const uint64_t flags = codec_get_varint(r);
+    out->leads = (flags & LEADS) != 0;
+    out->unsynced = (flags & UNSYNCED) != 0;
     out->epoch = codec_get_varint(r);
     out->absorbs.v = codec_get_varint(r);
     out->applied_epoch = codec_get_varint(r);

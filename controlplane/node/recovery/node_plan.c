@@ -86,12 +86,20 @@ static uint64_t token_of(const struct node_plan *self) {
     return token;
 }
 
+// A survivor that lost entries in a crash would continue without them, although another has them.
 static enum status check_settled(const struct node_plan *self, struct err *err) {
     for (uint32_t i = 0; i < self->layout.count; i++) {
-        if (!self->layout.ranges[i].unsettled) { continue; }
-        return REFUSE("the range, members or leader of shard %" PRIu64
-                      " have just changed; try again",
-                      self->layout.ranges[i].shard.v);
+        const struct node_range *it = &self->layout.ranges[i];
+        if (it->unsettled) {
+            return REFUSE("the range, members or leader of shard %" PRIu64
+                          " have just changed; try again",
+                          it->shard.v);
+        }
+        if (it->fate == NODE_FATE_RECOVERED && it->copy->unsynced) {
+            return REFUSE("node %u has not finished writing the log of shard %" PRIu64
+                          " to its disk; try again, or stop that node if its disk has failed",
+                          it->copy->node.v, it->copy->source.v);
+        }
     }
     return STATUS_OK;
 }

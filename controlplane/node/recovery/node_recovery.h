@@ -38,6 +38,7 @@ struct node_copy {
     struct shard_id absorbs;  // by its last unapplied ABSORB; 0 = none
     uint64_t blocked_at;      // an ABSORB that it cannot apply, where its log ends; 0 = none
     bool leads;
+    bool unsynced;  // it counts on entries that a crash would lose
     uint64_t incarnation;
     uint64_t last_term;
     uint64_t last_index;
