@@ -173,9 +173,6 @@ static void join(struct sim_operator *self, struct sim_node *gateway, struct sim
     catalog_register_node_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);
     self->joining = node->position + 1;
-    // What its WELCOME would say.
-    const uint32_t version = gateway->versions.known;
-    node->versions = (struct node_versions){version, version};
     send(self, gateway);
 }
 
@@ -187,6 +184,9 @@ static void joined(struct sim_operator *self, struct sim_node *node,
         return;
     }
     node->id = (struct node_id){(uint32_t)told.id};
+    // What its WELCOME would say.
+    const uint32_t version = self->call.node->versions.known;
+    node->versions = (struct node_versions){version, version};
     SIM_NOTE(self->world, node, SIM_TRACE_FAULT, "joined", told.id, 0, 0);
     sim_node_start(node);
 }
