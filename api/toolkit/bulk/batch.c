@@ -63,8 +63,8 @@ void batch_later_keys(const struct batch *self, struct keyset *out) {
 
 struct lc_condition batch_deadline(const struct batch *self) {
     struct lc_condition earliest = {.kind = LC_COMMIT_BEFORE};
-    struct keyset later_keys;
-    keyset_init(&later_keys);
+    struct keyset later_keys = {0};
+    if (self->repeats) { keyset_init(&later_keys); }
     for (uint32_t i = self->count; i-- > 0;) {
         const struct pipeline_row row = batch_row(self, i);
         if (self->repeats && !keyset_add(&later_keys, row.key)) { continue; }
