@@ -27,7 +27,8 @@ static struct {
     size_t applied_count;
     size_t calls;
     const char *script;  // a letter a call: the Request is lost, the Answer is, Unavailable,
-                         // Limited, or it commits with a Pause
+                         // Limited, it commits with a Pause, or it is Held until the next call
+    struct lc_call held;
     uint32_t rows_max;
     uint8_t watched;  // the commits that reach across this key are counted
     size_t across_count;
@@ -70,7 +71,12 @@ static enum status fake_commit(struct lc_client *client, const struct lc_commit 
     const int fate = store.calls < strlen(store.script) ? store.script[store.calls] : '.';
     if (store.calls < 2) { store.sent_ns[store.calls] = progress_now_ns(); }
     store.calls++;
-    if (fate == '.' || fate == 'A' || fate == 'P') { apply_once(commit); }
+    if (strchr(".APH", fate) != NULL) { apply_once(commit); }
+    if (store.held.done != NULL) {
+        store.held.done(store.held.ctx, &(struct lc_result){LC_COMMITTED, .status = STATUS_OK});
+    }
+    store.held = fate == 'H' ? *call : (struct lc_call){0};
+    if (fate == 'H') { return STATUS_OK; }
     struct lc_result result = {LC_UNKNOWN, .status = STATUS_UNKNOWN_OUTCOME};
     if (fate == '.') { result = (struct lc_result){LC_COMMITTED, .status = STATUS_OK}; }
     if (fate == 'P') { result = (struct lc_result){LC_COMMITTED, .limit = PAUSE_US}; }
@@ -282,6 +288,26 @@ static void test_pipeline_outruns_rows_that_are_sorted_by_deadline(void **state)
     }
 }
 
+// Goal: two commits are in flight at once, although no row has been written yet.
+static void test_pipeline_widens_its_window_by_skipped_rows(void **state) {
+    (void)state;
+    struct pipeline *pipeline = make("H", 100, 60000);
+    struct pipeline_failure failure;
+    for (uint8_t key = 0; key < 8; key++) {
+        assert_true(put_until(pipeline, key, 1, false, 1));
+    }
+    pipeline_drain(pipeline);
+    assert_int_equal(pipeline_stats(pipeline).skipped_rows, 8);
+    assert_true(put(pipeline, CUT - 1, 1, false));
+    assert_true(put(pipeline, CUT, 1, false));
+    for (uint32_t waits = 0; pipeline_stats(pipeline).rows < 2; waits++) {
+        assert_true(waits < 30000);
+        (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+    }
+    assert_true(pipeline_finish(pipeline, &failure));
+    pipeline_destroy(pipeline);
+}
+
 static void test_pipeline_outruns_descending_deadlines(void **state) {
     (void)state;
     enum { ROWS = 16 };
@@ -331,6 +357,7 @@ int main(void) {
         cmocka_unit_test(test_pipeline_yields_with_small_commits),
         cmocka_unit_test(test_pipeline_pauses_when_a_node_asks),
         cmocka_unit_test(test_pipeline_outruns_rows_that_are_sorted_by_deadline),
+        cmocka_unit_test(test_pipeline_widens_its_window_by_skipped_rows),
         cmocka_unit_test(test_pipeline_outruns_descending_deadlines),
         cmocka_unit_test(test_pipeline_keeps_the_order_of_a_key_around_expired_rows),
     };
