@@ -264,6 +264,28 @@ TEST(test_a_snapshot_divides_a_remnant) {
     expect_values((uint64_t[]){1, 3, 1, 2});
 }
 
+// Regression: the plan chose a remnant that a crash then undid, and the recovery never ended.
+TEST(test_a_recovery_waits_until_its_remnant_is_flushed) {
+    begin();
+    stop_node(1);
+    split(1);
+    place(0, (uint32_t[]){2, 3, 7}, 0);
+    place(1, (uint32_t[]){4, 5, 6}, 0);
+    place(3, (uint32_t[]){2, 3, 7}, 0);
+    lose(GONE({4}, {5}, {6}));
+    fleet->nodes[1].flushes = false;
+    start_move(0, (uint32_t[]){1, 2, 3}, 0);
+    AWAIT(remnant_count(1) == 1)
+    const struct shard_id lost = holder(2, 1)->id;
+    assert_int_equal(fleet_plan(fleet, 2, lost, GONE({4}, {5}, {6}), &plan),
+                     STATUS_FAILED_PRECONDITION);
+    assert_non_null(strstr(plan.result.message, "node 1 has not finished writing"));
+    crash_in_isolation(1);
+    fleet_run(fleet, 3 * SECOND);
+    recover(2, lost.v, GONE({4}, {5}, {6}));
+    expect_values((uint64_t[]){1, 1, 1, 1});
+}
+
 // The snapshot is that of a union which has split again within the range that RIGHT had.
 TEST(test_a_merged_shard_leaves_a_remnant) {
     begin();

@@ -226,6 +226,7 @@ static void publish(struct apply *self, struct apply_filters *table) {
 void apply_flush_begin(struct apply *self) {
     apply__flatten_before_flush(self);
     self->has_dropped_space = false;
+    self->flushes_begun++;
     for (struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         if (!it->hollow) {
             it->garbage.flushing = (struct apply_horizon){
@@ -237,6 +238,7 @@ void apply_flush_begin(struct apply *self) {
 
 void apply_flush_done(struct apply *self, bool flushed) {
     if (!flushed) { return; }
+    self->flushes_done = self->flushes_begun;
     struct apply_filters *table = mem_alloc(sizeof(*table));
     table->base.create = create;
     atomic_init(&table->refs, 1);

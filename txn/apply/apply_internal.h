@@ -86,6 +86,8 @@ struct apply {
     struct hlc_ts effects_at;  // the timestamp at which it changes effects
     struct trace *trace;       // may be NULL
     bool keeps_remnants;
+    uint64_t flushes_begun;
+    uint64_t flushes_done;       // the number of the last one that succeeded
     uint64_t kept_us;            // APPLY_OUTCOME_KEPT_US
     struct slice collect_after;  // view into collect_key: where apply_collect stopped
     uint8_t collect_key[APPLY_OUTCOME_KEY_SIZE];
@@ -126,6 +128,7 @@ struct apply_shard {
     uint64_t epoch;  // 0 = not told yet, or it holds no keys
     bool ranged;     // the store has a record of its range, which nothing told overrides
     bool removed;    // and has not been told its range since
+    uint64_t flush;  // of a remnant: the number of the flush that makes it durable
     uint64_t space;  // name of the open space, which its outcomes and records are written to
     struct apply_receipt_spaces receipts;
     // Outcomes and records of cluster version 12 and below:

@@ -21,9 +21,10 @@ static struct hlc_ts complete_of(struct apply *self, struct shard_id remnant) {
 
 bool apply_remnant_next(struct apply *self, uint32_t *position, struct apply_remnant *out) {
     while (*position < self->ranged_count) {
-        const struct shard_id id = self->ranged[(*position)++]->id;
-        if (!shard_is_remnant(id)) { continue; }
-        *out = (struct apply_remnant){id, apply_range(self, id), complete_of(self, id)};
+        const struct apply_shard *it = self->ranged[(*position)++];
+        if (!shard_is_remnant(it->id)) { continue; }
+        *out = (struct apply_remnant){it->id, apply_range(self, it->id), complete_of(self, it->id),
+                                      .unflushed = it->flush > self->flushes_done};
         return true;
     }
     return false;
@@ -50,6 +51,7 @@ static void create(struct apply *self, const struct apply_shard *from, struct sl
     apply__inherit(self, from, remnant,
                    &(struct shard_range){from->epoch, key, bytes_slice(from->range_end)});
     remnant->applied = from->applied;
+    remnant->flush = self->flushes_begun + 1;
     apply__put_applied(self, remnant);
     apply__put_base(self, id, slice_make(base, sizeof(base)));
 }

@@ -13,6 +13,7 @@ struct apply_remnant {
     struct shard_id id;
     struct shard_range range;  // in epoch 0 once it has lost all its keys
     struct hlc_ts complete;    // it has every commit up to here
+    bool unflushed;            // a crash would undo it
 };
 
 // Makes the store keep remnants from now on.

@@ -13,7 +13,7 @@
 #include "txn/apply/apply_remnant.h"
 
 enum { COPY_SIZE_MIN = 24 };
-enum { LEADS = 1, UNSYNCED = 2 };  // 0.5 reads either flag as "leads", and so waits too
+enum { LEADS = 1, UNSYNCED = 2 };  // 0.5 reads either flag as "leads"
 
 struct reader {
     struct node_inventory *out;
@@ -55,6 +55,13 @@ static void add(struct node_inventory *self, const struct node_copy *copy) {
     self->copies[self->count++] = *copy;
 }
 
+static bool has_unsynced_log(const struct replica *replica) {
+    if (replica == NULL) { return false; }
+    struct replica_frontiers f;
+    replica_frontiers(replica, &f);
+    return f.durable < f.last;
+}
+
 // --- Where a walk begins ---
 
 static void begin_open(const struct replica *replica, struct walk *out) {
@@ -70,7 +77,7 @@ static void begin_open(const struct replica *replica, struct walk *out) {
     set_range(copy, shard_range_of(here));
     copy->cedes = replica_is_ceded(replica);
     copy->leads = f.role == RAFT_LEADER;
-    copy->unsynced = f.durable < f.last;
+    copy->unsynced = has_unsynced_log(replica);
     copy->incarnation = f.incarnation;
     copy->last_term = replica_last_term(replica);
     copy->last_index = f.last;
@@ -159,10 +166,12 @@ static void split(const struct reader *self, struct walk *left, const struct sha
         bounds.damaged_from == 0 && !apply_is_ranged(node_host(core)->apply, half.id)) {
         struct walk right = {{left->copy.node, half.id, left->copy.source,
                               .last_term = REPLICA_RIGHT_TERM, .last_index = REPLICA_RIGHT_INDEX,
-                              .unsynced = left->copy.unsynced, .closed = closed_of(left)},
+                              .closed = closed_of(left)},
                              .applied = REPLICA_RIGHT_INDEX};
         set_range(&right.copy, shard_range_of(&half));
         right.copy.applied_epoch = 0;
+        right.copy.unsynced = left->copy.unsynced ||
+                              has_unsynced_log(replica_table_find(node_host(core)->table, half.id));
         replica_members_of(&half, &right.copy.members);
         take_log(core, &bounds, &right.copy);
         walk_until(self, &right, right.copy.last_index);
@@ -333,6 +342,8 @@ static void take_remnants(const struct reader *self) {
     for (uint32_t position = 0; apply_remnant_next(node_host(self->core)->apply, &position, &it);) {
         struct node_copy copy = {node_host(self->core)->id, it.id, it.id, .closed = it.complete,
                                  .restored = restored_of(self, it.id)};
+        copy.unsynced = it.unflushed;
+        if (it.unflushed) { node_host_request_flush(self->core); }
         set_range(&copy, it.range);
         if (it.range.epoch != 0 && is_wanted(self, copy.start)) {
             add(self->out, &copy);

@@ -86,7 +86,7 @@ static uint64_t token_of(const struct node_plan *self) {
     return token;
 }
 
-// A survivor that lost entries in a crash would continue without them, although another has them.
+// A plan must not depend on writes that a survivor could lose in a crash.
 static enum status check_settled(const struct node_plan *self, struct err *err) {
     for (uint32_t i = 0; i < self->layout.count; i++) {
         const struct node_range *it = &self->layout.ranges[i];
@@ -96,9 +96,10 @@ static enum status check_settled(const struct node_plan *self, struct err *err) 
                           it->shard.v);
         }
         if (it->fate == NODE_FATE_RECOVERED && it->copy->unsynced) {
-            return REFUSE("node %u has not finished writing the log of shard %" PRIu64
-                          " to its disk; try again, or stop that node if its disk has failed",
-                          it->copy->node.v, it->copy->source.v);
+            return REFUSE("node %u has not finished writing its copy to disk; try again. If this "
+                          "continues, free space on that disk, or stop the node if the disk has "
+                          "failed",
+                          it->copy->node.v);
         }
     }
     return STATUS_OK;

@@ -10,7 +10,7 @@
 
 // --- Inventory
 // What a node holds of each shard, and would hold if it committed its whole log.
-// Invariants: taking an inventory changes nothing; its keys are never NULL.
+// Invariants: taking an inventory changes no data; its keys are never NULL.
 // Ownership:  an inventory owns its copies and their keys, and begins zeroed.
 // See:        docs/internals/protocols/recovery.md "Choosing the ranges"
 
@@ -38,7 +38,7 @@ struct node_copy {
     struct shard_id absorbs;  // by its last unapplied ABSORB; 0 = none
     uint64_t blocked_at;      // an ABSORB that it cannot apply, where its log ends; 0 = none
     bool leads;
-    bool unsynced;  // it counts on entries that a crash would lose
+    bool unsynced;  // it counts on writes that a crash would lose
     uint64_t incarnation;
     uint64_t last_term;
     uint64_t last_index;
