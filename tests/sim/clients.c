@@ -558,9 +558,10 @@ static void random_step(struct sim_client *self) {
 static bool final_retry(struct sim_client *self) {
     if (self->found_full && sim_full_disk_is_recent(self->world)) { return true; }
     if (sim_wall_clocks_trust(self->world)) { return true; }
+    // A leader that waits for a snapshot refuses at once. The wait fails if that snapshot stalls.
+    if (sim_faults_is_throttling(&self->world->faults)) { return true; }
     bool hangs = (self->world->plan.faults >> SIM_FAULT_DISK_STALL & 1) != 0;
-    bool again = hangs || self->turned_away || sim_losses_has_outcast(self->world) ||
-                 sim_faults_is_throttling(&self->world->faults);
+    bool again = hangs || self->turned_away || sim_losses_has_outcast(self->world);
     return again && self->final_tries++ < FINAL_TRIES_MAX;
 }
 
