@@ -192,6 +192,7 @@ static void repeat(struct sim_collection_client *self) {
 void sim_collection_reject(struct sim_collection_client *self, const char *reason,
                            uint32_t position) {
     struct model_op *op = sim_collection_op(self);
+    self->load->rejections++;
     op->end = MODEL_REJECTED;
     op->position = position;
     op->timestamp =
@@ -522,10 +523,11 @@ static bool is_idle(struct sim_world *world) {
     return true;
 }
 
-// Across distant regions and many shards, the pages of one task can outlast a wait.
+// Across distant regions and many shards, the pages of one task can outlast a wait. So can a run of
+// random writes that are rejected, which the audit checks like any others.
 static uint64_t count_final_steps(struct sim_world *world) {
     const struct sim_collections *self = world->collections;
-    return (uint64_t)self->final_done * STEPS_MAX + self->clients[0].steps;
+    return ((uint64_t)self->final_done + self->rejections) * STEPS_MAX + self->clients[0].steps;
 }
 
 // The deletion removes whatever could keep the index from being built.

@@ -79,6 +79,7 @@ struct sim_collections {
     uint64_t newest;                             // of all those
     enum model_index built;                      // the index that was last completed
     uint32_t change_count;                       // of tasks that create an index
+    uint32_t rejections;                         // of writes
     const enum sim_task *final_tasks;            // NULL until the cluster has healed
     uint32_t final_count, final_done;
 };
