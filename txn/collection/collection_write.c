@@ -441,8 +441,8 @@ static void on_rejected(struct collection_op *op) {
     struct writing *self = op->state;
     struct collection_plan *plan = &self->plan;
     if (self->is_replaying) {
-        collection__run_of(op)->is_in_doubt = false;
-        collection__fail(op, STATUS_FAILED_PRECONDITION,
+        // Any other error would tell the client that nothing was written.
+        collection__fail(op, STATUS_UNKNOWN_OUTCOME,
                          "the writes have committed, but too long ago to return their documents; "
                          "repeat the request without `returns_document`");
         return;
