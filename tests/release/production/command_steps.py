@@ -82,6 +82,8 @@ def keyspaces(site: Deployment) -> None:
 
     site.cli(f"kv put copy secret {secret}")
     assert search() == 0
+    # The continuous backup may not get to the last changes before they are erased.
+    site.expected_errors.append("(keyspace copy is not being saved|last changes of deleted keyspace copy): .*no such keyspace")
     site.shell(f"lightcone keyspace delete copy; lightcone keyspace erase copy; lightcone cluster purge --erased --wait-seconds {PATIENCE_S}")
     code = until("a search that no deleted file interrupts", lambda: {search()} - {2})
     assert code == {1}, "the purge has left a copy"
