@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // IndexChange and IndexVerify.
 #include "tests/unit/txn/collection/collection_pages.h"
-#include "txn/command/command_fence.h"
 
 #include <string.h>
 
@@ -122,12 +121,7 @@ TEST(test_hot_documents_and_inserts_do_not_hold_up_a_backfill) {
 TEST(test_a_backfill_goes_on_once_the_schemas_version_is_no_longer_retained) {
     plant_many(10, numbered_document);
     plant_incomplete_index();
-    fleet_run(fleet, SECOND);
-    const struct command_fence_order order = {COMMAND_FENCE_CREATED,
-                                              .at = hlc_from_wall(fleet_true_time_us(fleet))};
-    struct codec_writer w = fleet_writer(fleet);
-    command_fence_order_encode(&w, &order);
-    assert_int_equal(fleet_call(fleet, 1, COMMAND_RETAIN, doc_key("a")), STATUS_OK);
+    forget_history(doc_key("a"));
     plant_put(doc_key("restored"), json("{'email':'r'}"));
     assert_true(run_page(1, email())->result.is_done);
     expect_complete(11);

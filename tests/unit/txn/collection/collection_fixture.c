@@ -5,6 +5,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "txn/collection/collection_key.h"
+#include "txn/command/command_fence.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -263,6 +264,15 @@ void plant_commit(struct command_commit commit) {
     struct request *request = prepare_commit(0, commit);
     collection_admit_staged(service_of(1), &request->raw, GATEWAY_RATE_NEW);
     expect_end(wait_for(request), STATUS_OK, "");
+}
+
+void forget_history(struct slice key) {
+    fleet_run(fleet, SECOND);
+    const struct command_fence_order order = {COMMAND_FENCE_CREATED,
+                                              .at = hlc_from_wall(fleet_true_time_us(fleet))};
+    struct codec_writer w = fleet_writer(fleet);
+    command_fence_order_encode(&w, &order);
+    assert_int_equal(fleet_call(fleet, 1, COMMAND_RETAIN, key), STATUS_OK);
 }
 
 void plant(struct command_mutation mutation) {

@@ -71,6 +71,8 @@ void warm_up(uint32_t node);
 // These commit without any check, as a cluster of release 0.5 would.
 void plant_commit(struct command_commit commit);
 void plant(struct command_mutation mutation);
+// Makes the shard of the key refuse reads of the past, as if its retention period had ended.
+void forget_history(struct slice key);
 
 // --- Checks
 

@@ -2,7 +2,6 @@
 // DocWrite, outside transactions and within them.
 #include "tests/unit/txn/collection/collection_fixture.h"
 #include "txn/collection/collection_entries.h"
-#include "txn/command/command_fence.h"
 
 #include <string.h>
 
@@ -303,12 +302,7 @@ TEST(test_a_retry_beyond_the_retention_period_is_not_reported_as_aborted) {
     struct collection_write write = addition("ann", json("1"));
     write.returns_document = true;
     expect_end(wait_for(start_write(1, 7, write)), STATUS_OK, "");
-    fleet_run(fleet, SECOND);
-    const struct command_fence_order order = {COMMAND_FENCE_CREATED,
-                                              .at = hlc_from_wall(fleet_true_time_us(fleet))};
-    struct codec_writer w = fleet_writer(fleet);
-    command_fence_order_encode(&w, &order);
-    assert_int_equal(fleet_call(fleet, 1, COMMAND_RETAIN, write.key), STATUS_OK);
+    forget_history(write.key);
     const struct request *late = wait_for(start_write(2, 7, write));
     expect_end(late, STATUS_UNKNOWN_OUTCOME, "");
     assert_non_null(strstr(late->why.message, "have committed"));
