@@ -124,9 +124,8 @@ def phase(node: Node, probed: Node, rows: int, seconds: int, rates: dict[str, in
 @contextlib.contextmanager
 def probed_cluster(cache: int) -> Iterator[Cluster]:
     """Yields a cluster of one node with the keyspaces of the probes."""
-    cluster = Cluster(1)
+    cluster = Cluster(1).with_cache(cache)
     node = cluster.nodes[0]
-    node.config.write_text(node.config.read_text().replace("cache_mb: 16", f"cache_mb: {cache}"))
     node.own_session = False
     with cluster:
         cluster.found().create("hot", 1, 1).create("written", 1, 1)

@@ -37,8 +37,4 @@ def benchmark(endpoints: Sequence[str], arguments: str) -> Timing:
 
 
 def lightcone_cluster(**options: Any) -> EtcdCluster:
-    """Returns three nodes with the default cache size, which the harness lowers for tests."""
-    cluster = EtcdCluster(3, **options)
-    for node in cluster.nodes:
-        node.config.write_text(re.sub(r" +cache_mb: \d+\n", "", node.config.read_text()))
-    return cluster
+    return EtcdCluster(3, **options).with_cache()

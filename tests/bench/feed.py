@@ -64,7 +64,7 @@ def main() -> int:
     parser.add_argument("--shards", type=int, default=4, help="of which the load writes to four")
     options = parser.parse_args()
     commits = options.rate * options.seconds // COMMIT_SIZE
-    with Cluster() as cluster, http.server.ThreadingHTTPServer(("127.0.0.1", 0), Receiver) as server:
+    with Cluster().with_cache() as cluster, http.server.ThreadingHTTPServer(("127.0.0.1", 0), Receiver) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         idle = [b"z%05d" % number for number in range(options.shards - 4)]
         cluster.found().create("bench", options.shards, splits=[b"1", b"2", b"3", *idle])

@@ -32,7 +32,7 @@ CLIENTS = {"c": LIBRARY, "python": LIBRARY, "javascript": LIBRARY, "cli": list(J
 def start_cluster(one_way_ms: float) -> Iterator[Cluster]:
     """The delay applies between any two nodes, and between a client and any node."""
     ends = [[f"127.0.0.1:{port}" for port in free_ports(2)] for _ in range(3)] if one_way_ms else []
-    cluster = Cluster(advertise=ends or None)
+    cluster = Cluster(advertise=ends or None).with_cache()
     targets = {end: target for pair, node in zip(ends, cluster.nodes) for end, target in zip(pair, (node.peer, node.rpc))}
     with wires(one_way_ms, targets) if targets else contextlib.nullcontext(), cluster:
         yield cluster.found(deadline=60)

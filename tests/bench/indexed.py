@@ -48,7 +48,7 @@ def main() -> int:
     if any(size <= before or size < SIZE_MIN or (size > SIZE_STEP and size % SIZE_STEP) for before, size in steps):
         parser.error(f"the sizes must ascend from at least {SIZE_MIN}, and beyond {SIZE_STEP} be multiples of that")
     missed = False
-    with Ours(empty=True, nodes=1, cache_mb=256) as ours, Postgres() as postgres:
+    with Ours(empty=True, nodes=1) as ours, Postgres() as postgres:
         ours.cluster.create("users", shards=1, replicas=1)
         print(postgres.release(), flush=True)
         for before, size in steps:

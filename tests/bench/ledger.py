@@ -140,7 +140,7 @@ def main() -> None:
     options, summaries = parser.parse_args(), []
     print("| Changes | Command | Time | CPU time | Peak memory |\n|---|---|---|---|---|")
     for changes in options.changes:
-        with Cluster(1) as cluster:
+        with Cluster(1).with_cache() as cluster:
             summaries.append(Bench(cluster.found(), changes).run(options.rate, options.seconds))
     print("", *summaries, sep="\n")
 

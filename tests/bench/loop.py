@@ -12,7 +12,7 @@ import statistics
 import subprocess
 
 from measure import Generator, Result, measure, settle
-from peers import BIN, NODE_CACHE_MB, ROOT, Ours
+from peers import BIN, ROOT, Ours
 
 RELEASE, KEYS = "ae4b5e5", 10000
 # Lookups leave the loop, as they do by default on a machine with more than two cores.
@@ -67,7 +67,7 @@ def main() -> None:
         parser.error(f"unknown load {min(unknown)!r}; choose from {', '.join(LOADS)}")
     former = options.former or subprocess.check_output([ROOT / "tests/upgrade/former", "--optimized", RELEASE], text=True).strip() + "/lightconed"
     with contextlib.ExitStack() as stack:
-        clusters = [stack.enter_context(Ours(empty=True, cache_mb=NODE_CACHE_MB, program=program, settings=SETTINGS)) for program in (former, None)]
+        clusters = [stack.enter_context(Ours(empty=True, program=program, settings=SETTINGS)) for program in (former, None)]
         print("| operation | shards | figure | former, µs | now, µs | ratio | range of ratios |\n|---|--:|---|--:|--:|--:|--:|")
         for load in options.loads.split(","):
             for shards in map(int, options.shards.split(",")):

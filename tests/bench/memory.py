@@ -61,9 +61,7 @@ def main() -> int:
     options = parser.parse_args()
     rounds = max(1, round(options.mib * 2**20 / options.value_size / options.shards))
     peaks: Peaks = {}
-    cluster = Cluster(3, extra=f"  memory_mb: {options.memory_mb}", http=True)
-    for node in cluster.nodes:
-        node.config.write_text(node.config.read_text().replace("  cache_mb: 16\n", ""))
+    cluster = Cluster(3, extra=f"  memory_mb: {options.memory_mb}", http=True).with_cache()
     with cluster:
         first, _, late = cluster.found().nodes
         cli("keyspace", "create", "wide", *(f"--split-at={key_of(shard)}" for shard in range(1, options.shards)), address=first.rpc)

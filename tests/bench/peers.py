@@ -7,7 +7,6 @@ import json
 import os
 import pathlib
 import pwd
-import re
 import resource
 import shutil
 import signal
@@ -30,7 +29,6 @@ from slow_sync import TRAP, SlowDisk, default_disk  # noqa: E402
 ECHO = str(BIN / "tests/bench/echo_server")
 KEYS = 100000
 SHARDS = 8
-NODE_CACHE_MB = 256  # the default of a node, which the harness lowers
 
 
 def child_seconds():
@@ -100,13 +98,11 @@ class Ours(Peer):
         if self.apart_ms:
             ports = [f"127.0.0.1:{port}" for port in free_ports(5)]
             ends = list(zip(ports[:3], [None, *ports[3:]]))
-        self.cluster = Cluster(self.nodes, self.settings, advertise=ends)
+        self.cluster = Cluster(self.nodes, self.settings, advertise=ends).with_cache(self.cache_mb)
         for node in self.cluster.nodes:
             node.program = self.program or node.program
             node.disk = self.disk or node.disk
             node.environment = dict(TRAP)  # etcd needs it, and both should pay its overhead
-            if self.cache_mb:
-                node.config.write_text(re.sub(r"cache_mb: \d+", f"cache_mb: {self.cache_mb}", node.config.read_text()))
         try:
             if ends:
                 self.lay_wire(ends)

@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from peers import BIN, NODE_CACHE_MB, Cluster, SlowDisk, wait
+from peers import BIN, Cluster, SlowDisk, wait
 
 import procfs
 from cluster import Node, move
@@ -89,7 +89,7 @@ class SlowCluster:
         self.key_count = KEYS_PER_NODE * (count + spare_count)
         # If the clocks run faster than the loops, a turn could outlast a liveness lease.
         lease_ms = min(700 * core_factor // clock_factor, 5000)
-        self.cluster = Cluster(count + spare_count, f"support_duration_ms: {max(lease_ms, 700)}", http=True)
+        self.cluster = Cluster(count + spare_count, f"support_duration_ms: {max(lease_ms, 700)}", http=True).with_cache()
         self.nodes: list[Node] = self.cluster.nodes
         folder = pathlib.Path(self.cluster.directory.name)
         subprocess.run([os.environ.get("CC", "gcc"), "-O2", "-D_GNU_SOURCE", "-shared", "-fPIC", "-pthread", "-o", folder / "slow_core.so",
@@ -97,7 +97,7 @@ class SlowCluster:
         self.pace, self.disk = Pace(folder / "pace"), SlowDisk()
         for node in self.nodes:
             move(node, node.peer, join=[seed.peer for seed in self.nodes[:3]])
-            config = node.config.read_text().replace("cache_mb: 16\n", f"cache_mb: {NODE_CACHE_MB}\n")
+            config = node.config.read_text()
             node.config.write_text(config.replace(f"region: region{node.number}\n", f"region: region\nhost: host{node.number}\n"))
             node.environment = {"LD_PRELOAD": str(folder / "slow_core.so"), "SLOW_CORE_CONTROL": str(folder / "pace")}
             node.disk, node.own_session = self.disk, False

@@ -43,7 +43,7 @@ def megabytes(folder: str | pathlib.Path, pattern: str = "**/*") -> float:
 
 
 def ours(writes: int) -> None:
-    with Cluster(3) as cluster:
+    with Cluster(3).with_cache() as cluster:
         node = cluster.found().create("bench", 1).nodes[0]
         cli("keyspace", "alter", "bench", "--retention", "10s", address=node.rpc)
         shard = str(Cluster.shards("bench", node)[0].id)
@@ -117,7 +117,7 @@ def backup(mebibytes: int) -> None:
 
     keys = [b"key-%012d" % ((mebibytes << 10) * i // 16) for i in range(16)]
     with tempfile.TemporaryDirectory(prefix="lightcone-backups-") as folder:
-        with Cluster(3) as cluster:
+        with Cluster(3).with_cache() as cluster:
             cluster.found().create("bench", 16, splits=keys[1:])
             with timed("import"):
                 fill(cluster, mebibytes)
@@ -134,7 +134,7 @@ def backup(mebibytes: int) -> None:
                                 ("incremental backup", ["create", "bench", "--to", folder, "--rate", "0", "--since", "last"])):
                 with timed(name):
                     cli("backup", *words, address=cluster.addresses, timeout=3600)
-        with Cluster(3) as cluster, timed("restore, with reading back"):
+        with Cluster(3).with_cache() as cluster, timed("restore, with reading back"):
             cli("backup", "restore", folder, "--into", "bench", "--rate", "0", address=cluster.found().addresses, timeout=3600)
 
 

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from typing import Any
 
 from measure import measure
-from peers import BIN, NODE_CACHE_MB, ROOT, Ours, pb, wait
+from peers import BIN, ROOT, Ours, pb, wait
 
 RELEASE, KEYS, TRIP_MS = "ae4b5e5", 10000, 40
 
@@ -95,7 +95,7 @@ def main() -> None:
     options = parser.parse_args()
     former = options.former or subprocess.check_output([ROOT / "tests/upgrade/former", "--optimized", RELEASE], text=True).strip() + "/lightconed"
     with contextlib.ExitStack() as stack:
-        clusters = [stack.enter_context(Ours(TRIP_MS / 2 if options.distance else 0, empty=True, cache_mb=NODE_CACHE_MB, program=program))
+        clusters = [stack.enter_context(Ours(TRIP_MS / 2 if options.distance else 0, empty=True, program=program))
                     for program in (former, None)]
         if options.distance:
             print_round_trips(clusters, options.rounds)

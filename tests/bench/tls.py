@@ -57,7 +57,7 @@ def main() -> None:
     if len(sys.argv) > 3 or not all(word.isdigit() for word in sys.argv[1:]):
         raise SystemExit(__doc__)
     seconds, rounds = [int(word) for word in sys.argv[1:]] + [3, 3][len(sys.argv) - 1:]
-    with Cluster(3) as plain, SecureCluster(3) as secure:
+    with Cluster(3).with_cache() as plain, SecureCluster(3).with_cache() as secure:
         plain.found()
         secure.found()
         for load in LOADS:

@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from typing import Any
+from typing import Any, Self
 
 import grpc
 
@@ -183,6 +183,13 @@ class Cluster:
         peers = [advertise[i][0] if advertise[i] else f"{hosts[i]}:{pairs[i][0]}" for i in range(count)]
         self.nodes = [Node(path, i + 1, pairs[i], peers if count > 1 else [], extra, hosts[i], advertise[i])
                       for i in range(count)]
+
+    def with_cache(self, megabytes: int | None = None) -> Self:
+        """Replaces the small block cache of tests with this one, or with the node's default. Call it before the nodes start."""
+        setting = f"  cache_mb: {megabytes}\n" if megabytes else ""
+        for node in self.nodes:
+            node.config.write_text(re.sub(r"  cache_mb: \d+\n", setting, node.config.read_text()))
+        return self
 
     def __enter__(self):
         for node in self.nodes:

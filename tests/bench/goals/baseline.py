@@ -8,7 +8,7 @@ import pathlib
 from goals.commands import output_of
 from goals.ratio import Ratio
 from measure import Result, peak_mib
-from peers import NODE_CACHE_MB, ROOT, Ours
+from peers import ROOT, Ours
 
 COMMIT, NAME = "ae4b5e5", "release 0.5"
 CHECKOUT = pathlib.Path(os.environ.get("LIGHTCONE_CHECKOUT", ROOT))  # has the history, unlike a test's copy of the sources
@@ -21,11 +21,11 @@ def release_build() -> str:
 
 
 def current(nodes: int = 3, settings: str = "") -> Ours:
-    return Ours(empty=True, cache_mb=NODE_CACHE_MB, nodes=nodes, settings=settings)
+    return Ours(empty=True, nodes=nodes, settings=settings)
 
 
 def former(arguments: argparse.Namespace, nodes: int = 3, settings: str = "") -> Ours:
-    return Ours(empty=True, cache_mb=NODE_CACHE_MB, nodes=nodes, settings=settings, program=arguments.baseline or release_build())
+    return Ours(empty=True, nodes=nodes, settings=settings, program=arguments.baseline or release_build())
 
 
 def create(peer: Ours, keyspace: str) -> None:

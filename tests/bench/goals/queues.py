@@ -9,7 +9,7 @@ from typing import Any
 from goals.commands import expect
 from goals.ratio import Ratio, alternate
 from measure import Result, settle
-from peers import NODE_CACHE_MB, Ours, get, pb, wait
+from peers import Ours, get, pb, wait
 from tombstones import BATCH, TIMEOUT, retry
 
 DEAD_PER_KEY = 10  # of --keys
@@ -73,7 +73,7 @@ class Queue:
 def behind_dead_rows(arguments: argparse.Namespace) -> Iterator[Ratio]:
     dead = DEAD_PER_KEY * arguments.keys
     for expired, reverse in itertools.product((False, True), repeat=2):
-        with Ours(empty=True, cache_mb=NODE_CACHE_MB, nodes=1) as peer:
+        with Ours(empty=True, nodes=1) as peer:
             aged = Queue(peer, reverse, dead, expired)
             settle(peer.pids, 5 * arguments.seconds)
             # The rows died unread. A real queue would have passed them one at a time.

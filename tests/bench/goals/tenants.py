@@ -10,7 +10,7 @@ from datasets import PLAIN
 from goals.commands import TIMEOUT_S
 from goals.ratio import Ratio, alternate, median
 from measure import Generator, Result
-from peers import KEYS, NODE_CACHE_MB, Ours, pb
+from peers import KEYS, Ours, pb
 
 NEIGHBORS = {"8,192 x 100 B": "--outstanding=8192 --value-size=100", "256 x 256 KiB": "--outstanding=256 --value-size=262144"}
 QUIET_RATE = 50
@@ -44,7 +44,7 @@ def run_both(peer: Ours, options: str, seconds: float) -> Result:
 
 
 def on_new_cluster(options: str, seconds: float, shares: bool) -> Result:
-    with Ours(empty=True, cache_mb=NODE_CACHE_MB, settings="" if shares else "admission:\n  fair_sharing: false\n") as peer:
+    with Ours(empty=True, settings="" if shares else "admission:\n  fair_sharing: false\n") as peer:
         peer.create(PLAIN.name, KEYS)
         peer.create("quiet", KEYS)
         return run_both(peer, options, seconds)

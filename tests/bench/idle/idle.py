@@ -139,7 +139,7 @@ def main():
     parser.add_argument("--no-kill", action="store_true")
     arguments = parser.parse_args()
     failed = False
-    with Cluster(3, arguments.extra.replace("\\n", "\n")) as cluster:
+    with Cluster(3, arguments.extra.replace("\\n", "\n")).with_cache() as cluster:
         cluster.found()
         print("without shards:")
         measure(cluster, 5)
