@@ -8,6 +8,8 @@
 #include "txn/command/command_completion.h"
 #include "txn/command/command_records.h"
 
+#include <string.h>
+
 enum {
     DATA_HEADER_HINT = 64,
     DATA_ROW_OVERHEAD = 33,
@@ -174,6 +176,9 @@ struct rpc_error data__result_error(const struct data_answer *answer) {
                          answer->result->certificate.method != COMMAND_METHOD_NONE;
     if (settled || error.status == STATUS_UNKNOWN_OUTCOME) {
         error.txn_id = slice_make(answer->txn.v, sizeof(answer->txn.v));
+    }
+    if (error.reason != NULL && strcmp(error.reason, PROTO_REASON_OUTCOME_EXPIRED) == 0) {
+        error.action = PROTO_ACTION_GIVE_UP;
     }
     if (error.status == STATUS_OVERLOADED) {
         const uint32_t named_ms = answer->result->retry_after_ms;

@@ -442,9 +442,13 @@ static void on_rejected(struct collection_op *op) {
     struct collection_plan *plan = &self->plan;
     if (self->is_replaying) {
         // Any other error would tell the client that nothing was written.
-        collection__fail(op, STATUS_UNKNOWN_OUTCOME,
-                         "the writes have committed, but too long ago to return their documents; "
-                         "repeat the request without `returns_document`");
+        collection__run_of(op)->is_in_doubt = false;
+        collection__end(op, &(struct router_result){
+                                STATUS_UNKNOWN_OUTCOME,
+                                .detail = SLICE_LITERAL("the writes have committed, but too long "
+                                                        "ago to return their documents; read "
+                                                        "them instead"),
+                                .reason = "OUTCOME_EXPIRED"});
         return;
     }
     if (self->foreign_root.size > 0) {

@@ -34,6 +34,7 @@ cluster_suite(
             "StrictFindTest",
         ],
         "collection_test": [
+            "CallsTest.test_a_retry_beyond_the_retention_period_is_told_to_give_up",
             "RestoreTest",
             "ThreeNodesTest",
         ],

@@ -266,6 +266,19 @@ class CallsTest(OneNodeCase):
         self.assertIn(("UNKNOWN_OUTCOME", first.txn_id), [(it.error.status, it.error.txn_id) for it in replies])
         self.assertEqual((stream.ask(item).doc_write.documents, self.value(0)["age"]), (first.documents, 1))
 
+    def test_a_retry_beyond_the_retention_period_is_told_to_give_up(self):
+        cli("keyspace", "alter", self.name, "--retention", "10s", address=self.node.rpc)
+        self.write(insert("ann", {"age": 0}))
+        request = pb.DocWriteRequest(keyspace=self.name, txn_id=generated_id(), writes=[update("ann", add={"age": 1}, returns_document=True)])
+
+        def fails():
+            self.write(replace("bob", {}))
+            return self.stub.DocWrite.future(request, timeout=DEADLINE).exception() is not None
+        wait(fails, 10 + DEADLINE, "the end of the retention period")
+        error = self.error(self.stub.DocWrite, request, timeout=DEADLINE)
+        self.assertEqual((error.status, error.reason, error.action), ("UNKNOWN_OUTCOME", "OUTCOME_EXPIRED", pb.ACTION_GIVE_UP))
+        self.assertEqual(self.value("ann")["age"], 1)
+
     def test_a_transaction_sees_its_own_writes(self):
         self.write(insert("ann", {"email": "a", "city": "Oslo"}))
         requests = [{"doc_write": {"writes": [update("ann", {"email": "b"}), insert("zed", {"email": "a", "city": "Oslo"})]}},

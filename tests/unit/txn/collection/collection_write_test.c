@@ -304,7 +304,7 @@ TEST(test_a_retry_beyond_the_retention_period_is_not_reported_as_aborted) {
     expect_end(wait_for(start_write(1, 7, write)), STATUS_OK, "");
     forget_history(write.key);
     const struct request *late = wait_for(start_write(2, 7, write));
-    expect_end(late, STATUS_UNKNOWN_OUTCOME, "");
+    expect_end(late, STATUS_UNKNOWN_OUTCOME, "OUTCOME_EXPIRED");
     assert_non_null(strstr(late->why.message, "have committed"));
     write.returns_document = false;
     expect_end(wait_for(start_write(2, 7, write)), STATUS_OK, "");
