@@ -164,6 +164,7 @@ void collection__forget(struct collection_op *op) {
         fair_pool_release(&op->service->memory, run->owner, run->memory_size);
     }
     run->memory_size = 0;
+    run->is_over_budget = false;
     op->rows = NULL;
     op->row_count = 0;
     op->resume = SLICE_EMPTY;
@@ -390,9 +391,22 @@ void collection__finish(struct collection_op *op) {
     call->done(call, &op->result);
 }
 
+// These depend on the stored data, so an earlier copy of the same request may have passed.
+static bool is_final_refusal(enum status st) {
+    return st == STATUS_INVALID_ARGUMENT || st == STATUS_NOT_SUPPORTED ||
+           st == STATUS_SNAPSHOT_TOO_OLD;
+}
+
 void collection__end(struct collection_op *op, const struct router_result *result) {
+    struct collection_run *run = collection__run_of(op);
+    const collection_answer_fn refusing = run->refusing;
+    if (refusing != NULL && !run->is_cancelled && is_final_refusal(result->status)) {
+        run->refusing = NULL;
+        refusing(op, result);
+        return;
+    }
     op->result = (struct collection_result){.base = *result};
-    if (collection__run_of(op)->is_in_doubt) {
+    if (run->is_in_doubt) {
         op->result.base = (struct router_result){STATUS_UNKNOWN_OUTCOME, .detail = result->detail};
     }
     collection__finish(op);

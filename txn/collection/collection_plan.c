@@ -245,7 +245,25 @@ static void begin_attempt(struct collection_op *op) {
     begin_pass(op);
 }
 
+static void begin_refusal(struct collection_op *op) {
+    struct collection_plan *self = op->state;
+    self->planner->begin(self);
+    collection__submit_refusal(op);
+}
+
+// The refusal may be for lack of memory, so the lookup of the outcome is a new attempt.
+static void on_refusing(struct collection_op *op, const struct router_result *result) {
+    struct collection_plan *self = op->state;
+    (void)collection_reject(&self->why, result->reason != NULL ? result->reason : "", SLICE_EMPTY,
+                            "%.*s", (int)result->detail.size, (const char *)result->detail.data);
+    self->status = result->status;
+    self->key = SLICE_EMPTY;
+    self->limit = result->limit;
+    collection__begin(op, false, begin_refusal);
+}
+
 void collection__plan_start(struct collection_plan *self) {
+    collection__run_of(self->op)->refusing = self->request.size > 0 ? on_refusing : NULL;
     collection__begin(self->op, false, begin_attempt);
 }
 

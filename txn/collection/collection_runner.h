@@ -51,6 +51,7 @@ struct collection_run {
     collection_step_fn woken;         // follows the timer
     collection_step_fn after_commit;
     collection_answer_fn answered;
+    collection_answer_fn refusing;  // takes over a final refusal, once; may be NULL
     bool commits;
     bool is_running, is_calling, is_cancelled, has_ended;
     bool is_in_doubt;  // the request may have committed, so a failure is UNKNOWN_OUTCOME
@@ -102,7 +103,7 @@ struct router_call *collection__prepare(struct collection_op *op, enum command_k
 void collection__expect(struct collection_op *op, collection_answer_fn answered);
 // Starts that call with the run's payload. `answered` is a step, and gets every result.
 void collection__send(struct collection_op *op, collection_answer_fn answered);
-// Ends the call with a result of the gateway.
+// Ends the call with a result of the gateway, unless `refusing` takes it over.
 void collection__end(struct collection_op *op, const struct router_result *result);
 void collection__fail_memory(struct collection_op *op);
 // Fails because the op's buffer has refused a read or a write.

@@ -133,6 +133,7 @@ static void build(struct collection_plan *self, struct draft *draft) {
 
 static void end_request(struct collection_plan *self, const struct router_result *result) {
     collection__run_of(self->op)->is_in_doubt = false;
+    collection__run_of(self->op)->refusing = NULL;
     self->planner->ended(self->op, result);
 }
 
@@ -345,6 +346,7 @@ static void on_looked_up(struct collection_op *op, const struct router_result *a
 // A refusal says that nothing was applied, but the sender may be retrying after a lost response.
 void collection__submit_refusal(struct collection_op *op) {
     const struct collection_plan *self = op->state;
+    collection__run_of(op)->refusing = NULL;
     if (self->request.size == 0) {
         refuse(op);
         return;

@@ -207,22 +207,56 @@ static void with_little_memory(struct node_core_config *config) {
     config->memory_mb = 512;
 }
 
-TEST(test_a_commit_that_can_never_fit_into_memory_is_refused_for_good) {
-    enum { COUNT = 72, SIZE = 512 << 10 };
-    const struct slice large = slice_make(keep(SIZE), SIZE);
-    struct command_mutation deletes[COUNT];
-    for (int i = 0; i < COUNT; i++) {
-        deletes[i] = delete_key(doc_key((const char *)printed("%d", i).data));
-        plant(put(deletes[i].key, large));
+enum { LARGE_COUNT = 72, LARGE_SIZE = 512 << 10 };
+
+static struct slice large_key(int number) {
+    return doc_key((const char *)printed("%d", number).data);
+}
+
+// Stores more documents than one call on that node can hold.
+static void exceed_the_memory_of_node_3(void) {
+    const struct slice large = slice_make(keep(LARGE_SIZE), LARGE_SIZE);
+    for (int i = 0; i < LARGE_COUNT; i++) {
+        plant(put(large_key(i), large));
     }
     fleet->configure = with_little_memory;
     fleet_stop(fleet, 3);
     fleet_start(fleet, 3);
     fleet_run(fleet, 3000);
-    struct command_commit commit = {.mutation_count = COUNT, .mutations = deletes};
+}
+
+TEST(test_a_commit_that_can_never_fit_into_memory_is_refused_for_good) {
+    struct command_mutation deletes[LARGE_COUNT];
+    for (int i = 0; i < LARGE_COUNT; i++) {
+        deletes[i] = delete_key(large_key(i));
+    }
+    exceed_the_memory_of_node_3();
+    struct command_commit commit = {.mutation_count = LARGE_COUNT, .mutations = deletes};
     expect_end(wait_for(start_commit(3, 0, commit)), STATUS_INVALID_ARGUMENT, "TOO_MANY_ENTRIES");
     commit.mutation_count = 2;
     expect_end(wait_for(start_commit(3, 0, commit)), STATUS_OK, "");
+}
+
+// Regression: the refusal did not look for an earlier attempt, and so denied that it had committed.
+TEST(test_a_retry_gets_its_outcome_even_if_it_no_longer_fits_into_memory) {
+    struct command_mutation *deletes = keep(LARGE_COUNT * sizeof(deletes[0]));
+    struct collection_write *puts = keep(LARGE_COUNT * sizeof(puts[0]));
+    for (int i = 0; i < LARGE_COUNT; i++) {
+        deletes[i] = delete_key(large_key(i));
+        puts[i] = (struct collection_write){COLLECTION_PUT, large_key(i), .returns_document = true,
+                                            .json = printed("{\"email\":\"%d\"}", i)};
+    }
+    const struct command_commit commit = {.mutation_count = LARGE_COUNT, .mutations = deletes};
+    const struct collection_writes writes = {.count = LARGE_COUNT, .items = puts};
+    expect_end(wait_for(start_writes(1, 7, writes)), STATUS_OK, "");
+    expect_end(wait_for(start_commit(1, 8, commit)), STATUS_OK, "");
+    exceed_the_memory_of_node_3();
+    const struct request *again = wait_for(start_writes(3, 7, writes));
+    expect_end(again, STATUS_OK, "");
+    assert_int_equal(again->document_count, LARGE_COUNT);
+    assert_true(slice_equal(again->documents[1].json, puts[1].json));
+    expect_end(wait_for(start_commit(3, 8, commit)), STATUS_OK, "");
+    assert_int_equal(stored(large_key(1)).value.size, LARGE_SIZE);
 }
 
 // --- Entries and ranges
@@ -344,6 +378,21 @@ TEST_WITH(test_an_old_client_builds_an_index, collection_setup, collection_teard
                                              delete_key(entry_key(1, NULL))};
     expect_end(transact(now(), entry_key(1, NULL), ready, 2), STATUS_OK, "");
     assert_string_equal(entries(), "1 \"a\" -> \"ann\"; 1 \"b\" -> \"bob\"");
+}
+
+// The schema can still be read at the old snapshot, but the index's range cannot.
+TEST_WITH(test_a_retried_schema_change_gets_its_outcome_beyond_the_retention_period,
+          collection_setup, collection_teardown) {
+    const struct command_mutation add = put(SCHEMA_KEY, SCHEMA(2, EMAIL(false), ""));
+    const struct command_commit commit = {.snapshot = now(),
+                                          .read_count = 1,
+                                          .reads = &(struct command_span){.start = SCHEMA_KEY},
+                                          .mutation_count = 1,
+                                          .mutations = &add};
+    expect_end(wait_for(start_commit(1, 7, commit)), STATUS_OK, "");
+    forget_history(entry_key(1, NULL));
+    expect_end(wait_for(start_commit(2, 7, commit)), STATUS_OK, "");
+    expect_end(wait_for(start_commit(2, 8, commit)), STATUS_SNAPSHOT_TOO_OLD, "");
 }
 
 static void add_index_over(const char *ann, const char *bob) {
@@ -469,6 +518,15 @@ TEST_WITH(test_lookalikes_pass_unchanged, collection_setup, collection_teardown)
     expect_end(
         run_write((struct collection_write){COLLECTION_PUT, doc_key("x"), .json = json("{}")}),
         STATUS_NOT_SUPPORTED, "");
+}
+
+TEST_WITH(test_a_retry_gets_its_outcome_after_the_schema_key_was_taken, collection_setup,
+          collection_teardown) {
+    const struct collection_write write = {COLLECTION_PUT, doc_key("x"), .json = json("{}")};
+    expect_end(wait_for(start_write(1, 7, write)), STATUS_OK, "");
+    expect_end(run_mutation(put(SCHEMA_KEY, SLICE_LITERAL("v3"))), STATUS_OK, "");
+    expect_end(wait_for(start_write(2, 7, write)), STATUS_OK, "");
+    expect_end(wait_for(start_write(2, 8, write)), STATUS_NOT_SUPPORTED, "");
 }
 
 // Their schema keys cannot all be assumed within the limit on operations.
