@@ -34,8 +34,7 @@ METRICS = ("memory_", "txn_commits", "replicas", "store_size_bytes")
 
 def use_defaults(cluster: Cluster) -> None:
     """The cache gets its default for 2 GiB, because that of a large machine would take too long to fill."""
-    for node in cluster.nodes:
-        node.config.write_text(node.config.read_text().replace("  cache_mb: 16\n", "  cache_mb: 256\n"))
+    for node in cluster.with_cache(256).nodes:
         assert "limits:\n  cache_mb: 256\n" in node.config.read_text()
 
 
