@@ -189,7 +189,7 @@ static bool check_page(void *ctx, const struct lc_doc_result *page) {
     return true;
 }
 
-static bool stop(void *ctx, const struct lc_index_progress *progress) {
+static bool cancel(void *ctx, const struct lc_index_progress *progress) {
     (void)ctx;
     (void)progress;
     return false;
@@ -205,7 +205,7 @@ TEST(test_a_stopped_backfill_resumes_and_pages_share_a_snapshot) {
     fill(1200, NULL);
     const struct lc_index index = {"by_n", &(struct lc_index_field){"n", "int64"},
                                    .field_count = 1};
-    struct lc_index_progress progress = {.continues = stop};
+    struct lc_index_progress progress = {.continues = cancel};
     struct lc_reply changed;
     enum status st = STATUS_CANCELLED;
     while (st == STATUS_CANCELLED) {
