@@ -19,9 +19,15 @@ class LoadMovesTest(unittest.TestCase):
         def ask(*words: str) -> Any:
             return json.loads(text("--format", "json", *words))
 
-        def moved() -> list[Any]:
+        moves: list[Any] = []
+
+        def moved() -> bool:
             self.assertIsNone(bench.poll())
-            return [it for it in ask("op", "list")["operations"] if it["cause"] == "moved"]
+            moves.extend(it for it in ask("op", "list")["operations"] if it["cause"] == "moved")
+            return bool(moves)
+
+        def holders(shard_id: int) -> list[int]:
+            return [replica.node for it in cluster.shards("bench", cluster.nodes[0]) if it.id == shard_id for replica in it.replicas]
 
         text("cluster", "settings", "splits=off", "balance=off", "ranges.busy_percent=1", "ranges.busy_ms=2s", "placement.settle_ms=0")
         command = [LIGHTCONE, "bench", "--address", cluster.addresses, "--op", "put", "--keys", "1000", "--outstanding", "4", "--seconds", "600"]
@@ -34,11 +40,10 @@ class LoadMovesTest(unittest.TestCase):
         text("cluster", "settings", "balance=on")
         wait(moved, 120, "a move by load")
 
-        move = moved()[0]
+        move = moves[0]
         why = r"a replica moved from node [123] to node 4 to spread load: their shard loops were \d+% and \d+% busy"
         self.assertRegex(move["why"], why)
-        (shard,) = (it for it in cluster.shards("bench", cluster.nodes[0]) if it.id == move["id"])
-        self.assertIn(4, [replica.node for replica in shard.replicas])
+        wait(lambda: 4 in holders(move["id"]), 30, "a replica on the new node")
         wait(lambda: "to spread load" in text("shard", "why", str(move["id"])), 30, "the reason in `shard why`")
         wait(lambda: move["id"] in [it["shard"] for it in ask("shard", "hot")["moves"]], 30, "the move in `shard hot`")
         self.assertRegex(text("shard", "hot"), r"Shard \d+: .* to spread load")
