@@ -185,7 +185,9 @@ void admin__keyspace_delete(struct admin_call *call) {
 void admin__keyspace_restore(struct admin_call *call) {
     const struct catalog_keyspace *keyspace = NULL;
     struct err err;
-    if (find(call, true, &keyspace, &err) == STATUS_OK && catalog_home_is_removed(keyspace)) {
+    const bool found = find(call, true, &keyspace, &err) == STATUS_OK;
+    ASSERT_IF(found, keyspace != NULL);
+    if (found && catalog_home_is_removed(keyspace)) {
         admin__restore_home(call, keyspace);
     } else {
         retire(call, CATALOG_RETIRE_RESTORE, "keyspace.restored");
